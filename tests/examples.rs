@@ -355,55 +355,6 @@ mod health {
     }
 }
 
-mod nso_at_its_default_port {
-    use confd_ha::{Client, ErrorKind};
-    use quorate_fixtures::live::available;
-    use quorate_tests::process::run_only;
-    use quorate_tests::warnings::Warnings;
-
-    use super::*;
-
-    #[test]
-    fn is_reached_only_without_from_env_and_with_a_warning() {
-        skip_unless!(available(&[]));
-        let directory = tempfile::tempdir().unwrap();
-        let namespace = Namespace::new();
-        let mut child = namespace.command(std::env::current_exe().unwrap());
-        run_only(&mut child, "nso_at_its_default_port::child_body_connects");
-        let output = child.env("NCS_IPC_PATH", directory.path().join("ipc")).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
-    }
-
-    #[tokio::test]
-    #[ignore = "the body of a child process"]
-    async fn child_body_connects() {
-        let path = std::env::var("NCS_IPC_PATH").unwrap();
-        let other = FakeConfd::builder().tcp("127.0.0.1:4569").start().await.unwrap();
-        let warnings = Warnings::collect();
-        let nso = Client::builder().nso().token("secret");
-
-        let error = nso.clone().from_env().connect().await.unwrap_err();
-        assert_eq!((error.kind(), other.connections()), (ErrorKind::Unavailable, 0));
-        nso.clone().tcp("127.0.0.1").connect().await.unwrap();
-        assert_eq!(warnings.containing(""), [""; 0]);
-
-        let _watch = nso.clone().connect().await.unwrap().watch().await.unwrap();
-        let [warning] = &warnings.containing("")[..] else { panic!("not one warning") };
-        assert!(warning.contains("127.0.0.1:4569") && warning.contains(&path), "{warning}");
-
-        let named = FakeConfd::builder().unix(&path).start().await.unwrap();
-        for builder in [nso.clone().from_env(), nso.clone()] {
-            builder.connect().await.unwrap().be_none().await.unwrap();
-        }
-        assert_eq!((named.orders().len(), warnings.containing("").len()), (2, 1));
-
-        named.stop().await;
-        nso.connect().await.unwrap();
-        assert_eq!(warnings.containing("").len(), 2);
-    }
-}
-
 mod reconnecting_client {
     use votequorum::QuorumState;
 

@@ -57,6 +57,9 @@ struct Options {
     /// Let this node be promoted although it may lack the last writes of this term
     #[arg(long, value_name = "NUMBER")]
     accept_term: Option<u64>,
+    /// The user that the daemon runs as, if it has the default address and is not root
+    #[arg(long, value_name = "UID")]
+    server_uid: Option<u32>,
 }
 
 #[tokio::main]
@@ -98,13 +101,17 @@ impl Options {
         if !self.db_dir.is_dir() {
             return Err(format!("{} is not a directory", self.db_dir.display()).into());
         }
+        let mut confd = Client::builder().from_env().token(Token::from_file(self.token_file)?);
+        if let Some(uid) = self.server_uid {
+            confd = confd.server_uids([uid]);
+        }
         Ok(Settings {
             nodes,
             first: self.first,
             accept_term: self.accept_term,
             record: RecordFile::in_directory(self.db_dir),
             corosync: ConnectOptions::new("votequorum"),
-            confd: Client::builder().from_env().token(Token::from_file(self.token_file)?),
+            confd,
         })
     }
 }

@@ -23,7 +23,8 @@
 //! if the other node loses its network for about 5 s, is in a crash loop, or crashes while this node
 //! sends heavy cpg traffic. So alert someone when no node answers 200.
 //!
-//! For a load balancer on another host, change the address in `main`.
+//! `CONFD_IPC_ADDR` and `CONFD_IPC_PORT` locate ConfD. Without them, it must run as root or as this
+//! program's user. For a load balancer on another host, change the address in `main`.
 
 #[cfg(test)]
 mod test;
@@ -73,7 +74,7 @@ async fn main() -> Result<(), BoxError> {
         let name = std::env::args().nth(1).unwrap_or_else(|| "n1".into());
         let quorum = votequorum::Monitor::builder().start().await;
         // Do not add `reconnect`: a client outlives its role by a second, and could evict a controller.
-        let confd = Client::builder().token("secret");
+        let confd = Client::builder().from_env().token("secret");
         // Your election goes here. This one is an operator who sends SIGUSR1.
         Node { name, quorum, confd, primary }.run(async || _ = promotions.recv().await).await
     };

@@ -2,6 +2,7 @@
 //!
 //! It elects nobody, needs no HA token, and leaves the HA socket to whoever assigns the roles.
 //! `CONFD_IPC_ADDR` and `CONFD_IPC_PORT` locate ConfD. For NSO, set `NCS_IPC_PORT` or `NCS_IPC_PATH`.
+//! Without them, the daemon must run as root or as this program's user.
 //! `guard.rs` has the logic and **its limits**. `cargo test --example read_only` replays an incident.
 //!
 //! - Do not run it beside the Pacemaker agent.

@@ -269,12 +269,23 @@ async fn invalid_settings_are_reported_when_connecting() {
 }
 
 #[tokio::test]
-async fn token_may_be_empty_binary_or_long() {
+async fn token_may_be_binary_or_long() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
-    for token in [&b""[..], b"t", &[0xff, 0, 1], &[b'x'; 5000]] {
+    for token in [&b"t"[..], &[0xff, 0, 1], &[b'x'; 5000]] {
         let client = daemon.builder().token(token).connect().await.unwrap();
         client.status().await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn empty_token_is_refused_and_evicts_nobody() {
+    let daemon = Daemon::start(FakeConfd::builder()).await;
+    let controller = daemon.client().await;
+    let error = daemon.builder().token("").connect().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::InvalidInput);
+    assert!(error.to_string().contains("the token is empty"), "{error}");
+    controller.status().await.unwrap();
+    assert_eq!(daemon.connections(), 1);
 }
 
 #[test]
@@ -288,12 +299,12 @@ fn debug_output_hides_the_token_and_the_secret() {
 }
 
 #[tokio::test]
-async fn listener_is_rejected_unless_its_user_is_listed() {
-    let directory = tempfile::tempdir().unwrap();
-    let fake = FakeConfd::builder().unix(directory.path().join("ipc")).start().await.unwrap();
-    let daemon = Daemon::from(fake);
+async fn server_uids_apply_to_a_named_address_too() {
     let own = rustix::process::geteuid().as_raw();
-    let error = daemon.builder().listener_uids(vec![own + 1]).connect().await.unwrap_err();
-    assert_eq!(error.rejected_listener(), Some(own));
-    daemon.builder().listener_uids(vec![own]).connect().await.unwrap();
+    for daemon in on_every_transport(FakeConfd::builder).await {
+        let error = daemon.builder().server_uids([own + 1]).connect().await.unwrap_err();
+        assert_eq!((error.kind(), daemon.connections()), (ErrorKind::Untrusted, 0));
+        assert!(error.to_string().ends_with(&format!("server_uids([{own}])")), "{error}");
+        daemon.builder().server_uids([own + 1, own]).connect().await.unwrap();
+    }
 }

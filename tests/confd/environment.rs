@@ -1,6 +1,6 @@
 //! `Builder::from_env`, in child processes that have their own variables.
 
-use std::process::Command;
+use std::process::{Command, Output};
 
 use confd_ha::Client;
 use quorate_tests::process::{run_only, stdout};
@@ -21,12 +21,7 @@ fn nso_warns_if_only_confds_variables_give_an_address() {
         (&[confd_port], default, 1),
         (&[("CONFD_IPC_ADDR", "127.0.0.1")], default, 1),
     ] {
-        let mut child = Command::new(std::env::current_exe().unwrap());
-        run_only(&mut child, "environment::child_body_selects_nso");
-        for name in ADDRESS_VARIABLES {
-            child.env_remove(name);
-        }
-        let output = child.envs(variables.iter().copied()).output().unwrap();
+        let output = run_child("environment::child_body_selects_nso", variables);
         let expected = format!("endpoint: {endpoint}, warnings: {warnings}");
         assert!(stdout(&output).contains(&expected), "{variables:?}: {output:?}");
     }
@@ -46,11 +41,34 @@ fn child_body_selects_nso() {
 }
 
 #[test]
-fn nso_warns_if_it_replaces_an_address() {
-    let warnings = Warnings::collect();
-    let _remote = Client::builder().nso().nso().tcp("192.0.2.1");
-    let _same = Client::builder().tcp("127.0.0.1:4569").nso();
-    assert_eq!(warnings.containing(""), [""; 0]);
-    let _local = Client::builder().tcp("192.0.2.1:4569").nso();
-    assert_eq!(warnings.containing("192.0.2.1:4569").len(), 1);
+fn named_address_outlasts_nso_and_an_environment_that_names_none() {
+    for variables in [&[][..], &[("NCS_IPC_ACCESS_FILE", "/dev/null")], &[("NCS_IPC_PORT", "x")]] {
+        let output = run_child("environment::child_body_names_an_address", variables);
+        assert!(stdout(&output).contains("1 passed"), "{variables:?}: {output:?}");
+    }
+}
+
+#[test]
+#[ignore = "the body of a child process"]
+fn child_body_names_an_address() {
+    let named = || Client::builder().unix("/named");
+    let nso = || Client::builder().nso();
+    for builder in [named().nso(), nso().unix("/named")] {
+        assert_eq!(builder.selected_endpoint().to_string(), "/named");
+        assert!(builder.events().is_ok());
+    }
+    if std::env::var_os("NCS_IPC_PORT").is_some() {
+        assert!(nso().events().unwrap_err().to_string().contains("NCS_IPC_PORT"));
+    } else {
+        assert_eq!(named().from_env().selected_endpoint().to_string(), "/named");
+    }
+}
+
+fn run_child(test: &str, variables: &[(&str, &str)]) -> Output {
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    run_only(&mut child, test);
+    for name in ADDRESS_VARIABLES {
+        child.env_remove(name);
+    }
+    child.envs(variables.iter().copied()).output().unwrap()
 }

@@ -3,7 +3,7 @@
 //! These tests start processes, so they cannot be part of the program `confd`.
 
 mod commands;
-mod nso_socket;
+mod default_address;
 mod recovery;
 mod role;
 mod site;

@@ -16,9 +16,9 @@ use quorate_support::timer::timeout;
 use tokio_util::codec::Framed;
 use tracing::{trace, warn};
 
-use crate::connect::{check_guessed_socket, connect, with_connect_timeout};
-use crate::environment::{Environment, NamedNso, has_confd_address};
-use crate::error::Cause;
+use crate::connect::{connect, with_connect_timeout};
+use crate::environment::{Environment, has_confd_address};
+use crate::error::{Cause, SecretProblem};
 use crate::events::{EventsBuilder, SubscriptionForm};
 use crate::secret::{Secret, TrailingNewline};
 use crate::socket::{self, Socket};
@@ -58,6 +58,7 @@ const MAX_FRAME_LEN: usize = u32::MAX as usize;
 #[must_use = "nothing happens until it connects"]
 pub struct Builder {
     options: Options,
+    origin: Origin,
     token_file: Option<PathBuf>,
     access_file: Option<PathBuf>,
     newline: TrailingNewline,
@@ -67,14 +68,25 @@ pub struct Builder {
     invalid: Option<Error>,
 }
 
+/// Where the builder's endpoint comes from.
+#[derive(Clone, Debug)]
+enum Origin {
+    /// A default, or a variable of the environment.
+    Unnamed,
+    /// One of NSO's variables is invalid, which matters unless the caller names an address.
+    InvalidVariable(Error),
+    /// The caller's text, whose default port depends on the product.
+    Tcp(String),
+    Endpoint,
+}
+
 impl Builder {
     pub(crate) fn new() -> Self {
         let options = Options {
             endpoint: Endpoint::localhost(CONFD_PORT),
             nso: false,
-            named_nso: None,
-            guesses_nso_socket: false,
-            listener_uids: None,
+            is_default_endpoint: true,
+            server_uids: None,
             token: None,
             secret: None,
             access_check: AccessCheck::Md5,
@@ -91,6 +103,7 @@ impl Builder {
         };
         Self {
             options,
+            origin: Origin::Unnamed,
             token_file: None,
             access_file: None,
             newline: TrailingNewline::Keep,
@@ -105,13 +118,12 @@ impl Builder {
     /// `NCS_IPC_PATH`; `NCS_IPC_ADDR` and `NCS_IPC_PORT`. The access file is
     /// `CONFD_IPC_ACCESS_FILE`, or else `NCS_IPC_ACCESS_FILE`.
     ///
-    /// If no address is set, the client connects to the local [NSO](Self::nso) if only
-    /// `NCS_IPC_ACCESS_FILE` is set, and to ConfD otherwise. Later builder calls override these
-    /// values, but an invalid variable remains an error.
+    /// If no variable gives an address, the builder keeps its own. `NCS_IPC_ACCESS_FILE` alone selects
+    /// [NSO](Self::nso). Later builder calls override these values, but an invalid variable remains an
+    /// error.
     ///
     /// After [`nso`](Self::nso), only NSO's variables give the address, and its access file comes
-    /// first. The client then tries no other address. If none is set, it keeps NSO's defaults, and
-    /// logs a warning if that ignores `CONFD_IPC_ADDR` or `CONFD_IPC_PORT`.
+    /// first. If that ignores `CONFD_IPC_ADDR` or `CONFD_IPC_PORT`, it logs a warning.
     #[doc(alias(
         "CONFD_IPC_ADDR",
         "CONFD_IPC_PORT",
@@ -127,10 +139,12 @@ impl Builder {
             if self.options.nso { Environment::read_nso(var) } else { Environment::read(var) };
         match read {
             Ok(Environment { endpoint, nso, access_file }) => {
-                self.options.nso = nso;
+                if nso {
+                    self = self.nso();
+                }
                 self.access_file = access_file.or(self.access_file);
                 if let Some(endpoint) = endpoint {
-                    return self.endpoint(endpoint);
+                    return self.at(endpoint, Origin::Unnamed);
                 }
                 if has_confd_address(var) {
                     warn!(
@@ -146,15 +160,16 @@ impl Builder {
 
     /// Sets the daemon's TCP address.
     ///
-    /// Accepts `HOST:PORT` and `[IPV6]:PORT`. An omitted port is 4565, or 4569 after
+    /// Accepts `HOST:PORT` and `[IPV6]:PORT`. An omitted port is 4565, or 4569 with
     /// [`nso`](Self::nso).
     ///
-    /// Defaults to `127.0.0.1:4565`, ConfD's default address.
+    /// Defaults to `127.0.0.1:4565`, ConfD's default address, where the client
+    /// [checks who listens](Self::server_uids).
     pub fn tcp(mut self, address: impl AsRef<str>) -> Self {
         let address = address.as_ref();
         let port = if self.options.nso { NSO_PORT } else { CONFD_PORT };
         match Endpoint::parse_tcp_or(address, port) {
-            Some(endpoint) => return self.endpoint(endpoint),
+            Some(endpoint) => return self.at(endpoint, Origin::Tcp(address.to_owned())),
             None => self.set_invalid(Error::invalid(format!("{address:?} is not HOST:PORT"))),
         }
         self
@@ -165,45 +180,52 @@ impl Builder {
         self.endpoint(Endpoint::Unix(path.as_ref().to_owned()))
     }
 
-    /// Selects NSO's default endpoints and [access check](Self::access_check).
+    /// Selects the local NSO, and NSO's [access check](Self::access_check).
     ///
-    /// The client first tries the Unix socket of NSO 6.7 and later, at `NCS_IPC_PATH` or
-    /// `/tmp/nso/nso-ipc`. It falls back to `127.0.0.1:4569`, the default up to 6.6. For an NSO at
-    /// another address, call [`tcp`](Self::tcp) or [`unix`](Self::unix) afterwards. An address
-    /// that was set before is replaced, with a warning in the log.
+    /// The address is the first of these:
     ///
-    /// Any user can listen at `/tmp/nso/nso-ipc`. If its listener is neither root nor this process's
-    /// user, and the TCP port answers too, connecting fails with
-    /// [`InvalidInput`](crate::ErrorKind::InvalidInput) before anything is sent. Choose one with
-    /// `tcp`, `unix` or `NCS_IPC_PATH`.
+    /// 1. The one that you name with [`tcp`](Self::tcp), [`unix`](Self::unix) or
+    ///    [`endpoint`](Self::endpoint), before or after this call.
+    /// 2. `NCS_IPC_PATH`, or else `NCS_IPC_ADDR` and `NCS_IPC_PORT`.
+    /// 3. `/tmp/nso/nso-ipc`, the default since NSO 6.7, and if nothing listens there, `127.0.0.1:4569`.
+    ///    At these two, the client [checks who listens](Self::server_uids).
     ///
-    /// **On a host with several NSOs, that can reach the wrong one.** Call
-    /// [`from_env`](Self::from_env) afterwards, so that `NCS_IPC_PATH`, `NCS_IPC_ADDR` and
-    /// `NCS_IPC_PORT` are final. Without it, the client only logs a warning when it connects
-    /// elsewhere than they say.
+    /// To read `NCS_IPC_ACCESS_FILE` too, call [`from_env`](Self::from_env) afterwards.
     ///
     /// On the Unix socket, NSO admits root, its own user, and users that have `local_ipc_access` in
     /// its `aaa` configuration.
     #[doc(alias = "NCS_IPC_PATH")]
     pub fn nso(mut self) -> Self {
-        let local = Endpoint::nso();
-        let replaced = &self.options.endpoint;
-        let is_kept = replaced.places().iter().all(|place| local.places().contains(place));
-        if !is_kept && *replaced != Endpoint::localhost(CONFD_PORT) {
-            warn!(%replaced, "Builder::nso selects the local NSO; for another one, set its address afterwards");
-        }
-        self = self.endpoint(local);
         self.options.nso = true;
-        self.options.named_nso = NamedNso::read(|name| env::var_os(name)).map(Arc::new);
-        self
+        match self.origin.clone() {
+            Origin::Tcp(address) => self.tcp(address),
+            Origin::Endpoint => self,
+            Origin::Unnamed | Origin::InvalidVariable(_) => self.at_local_nso(),
+        }
     }
 
     /// Sets the endpoint to connect to.
-    pub fn endpoint(mut self, endpoint: Endpoint) -> Self {
-        let is_named = env::var_os("NCS_IPC_PATH").is_some_and(|path| !path.is_empty());
-        self.options.guesses_nso_socket = !is_named && endpoint == Endpoint::nso_at(None);
-        self.options.endpoint = endpoint;
-        self.options.named_nso = None;
+    pub fn endpoint(self, endpoint: Endpoint) -> Self {
+        if endpoint == Endpoint::nso() {
+            return self.at_local_nso();
+        }
+        self.at(endpoint, Origin::Endpoint)
+    }
+
+    /// Sets the user ids that the daemon is allowed to run as.
+    ///
+    /// While no daemon is running, any local user can listen at its address. At a default address, the
+    /// client therefore trusts only root and its own user. An address that you or the environment
+    /// name is not checked by default.
+    ///
+    /// This list replaces both defaults, so the daemon has to be on this host. The directories and
+    /// links that lead to a default socket must belong to a listed user, root or the client's user.
+    ///
+    /// Every connection is checked before anything is sent, and otherwise fails with
+    /// [`Untrusted`](crate::ErrorKind::Untrusted). For TCP, that needs `/proc/net`. 65534 represents
+    /// every user that is not mapped into the caller's user namespace.
+    pub fn server_uids(mut self, uids: impl IntoIterator<Item = u32>) -> Self {
+        self.options.server_uids = Some(uids.into_iter().collect());
         self
     }
 
@@ -213,30 +235,17 @@ impl Builder {
         &self.options.endpoint
     }
 
-    /// Fails as connecting would if a setting is invalid, or NSO's address is ambiguous. It is for a
-    /// caller that connects to the [endpoint](Self::selected_endpoint) by itself.
+    /// Returns whether the client [checks who listens](Self::server_uids), which it cannot do through
+    /// a proxy. Fails as connecting would if a setting is invalid.
     #[doc(hidden)]
-    pub async fn check_endpoint(&self) -> Result<(), Error> {
+    pub fn checks_listener(&self) -> Result<bool, Error> {
         let options = self.clone().into_options()?;
-        if options.guesses_nso_socket {
-            if let Ok((socket, _)) = socket::open(&options.endpoint).await {
-                check_guessed_socket(&socket).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Sends nothing on a Unix socket unless one of these users listens there. Every connection is
-    /// checked; see [`Error::rejected_listener`].
-    #[doc(hidden)]
-    pub fn listener_uids(mut self, uids: Vec<u32>) -> Self {
-        self.options.listener_uids = Some(uids);
-        self
+        Ok(options.is_default_endpoint || options.server_uids.is_some())
     }
 
     /// Sets the cluster's shared token, which [`connect`](Self::connect) requires.
     ///
-    /// The bytes are used verbatim, even if empty. Use [`Token`] to validate user input.
+    /// The bytes are used verbatim, and must not be empty. Use [`Token`] to read user input.
     ///
     /// **Connecting replaces the daemon's token.** A wrong token causes no error here, but the
     /// daemon later rejects its secondaries (ConfD with `HA_BADTOKEN`), and is rejected by its primary.
@@ -412,6 +421,7 @@ impl Builder {
     /// # Errors
     ///
     /// - [`InvalidInput`](crate::ErrorKind::InvalidInput) if a setting is invalid.
+    /// - [`Untrusted`](crate::ErrorKind::Untrusted) if [another user](Self::server_uids) listens.
     /// - [`Unavailable`](crate::ErrorKind::Unavailable) if no daemon is listening, or it is
     ///   starting or closes the connection.
     /// - [`BadVersion`](crate::ErrorKind::BadVersion), [`BadSizes`](crate::ErrorKind::BadSizes) or
@@ -437,10 +447,11 @@ impl Builder {
             self = self.token(token);
         }
         let options = self.into_options()?;
-        if options.token.is_none() {
-            return Err(Cause::NoToken.into());
+        match options.token.as_ref().map(Secret::as_bytes) {
+            None => Err(Cause::NoToken.into()),
+            Some([]) => Err(Cause::Token { path: None, problem: SecretProblem::Empty }.into()),
+            Some(_) => Client::connect(options).await,
         }
-        Client::connect(options).await
     }
 
     /// Returns a builder for an event subscription.
@@ -503,6 +514,9 @@ impl Builder {
         if let Some(invalid) = self.invalid {
             return Err(invalid);
         }
+        if let Origin::InvalidVariable(invalid) = self.origin {
+            return Err(invalid);
+        }
         let token_len = self.options.token.as_ref().map_or(0, |token| token.as_bytes().len());
         if token_len > self.options.max_frame {
             return Err(Error::too_long("the token", token_len));
@@ -513,6 +527,25 @@ impl Builder {
         let default = if self.options.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
         self.options.access_check = self.access_check.unwrap_or(default);
         Ok(Arc::new(self.options))
+    }
+
+    fn at(mut self, endpoint: Endpoint, origin: Origin) -> Self {
+        self.options.endpoint = endpoint;
+        self.options.is_default_endpoint = false;
+        Self { origin, ..self }
+    }
+
+    fn at_local_nso(mut self) -> Self {
+        let origin = match Environment::read_nso(|name| env::var_os(name)) {
+            Ok(Environment { endpoint: Some(named), .. }) => {
+                return self.at(named, Origin::Unnamed);
+            }
+            Ok(_) => Origin::Unnamed,
+            Err(error) => Origin::InvalidVariable(error),
+        };
+        self.options.endpoint = Endpoint::nso_at(None);
+        self.options.is_default_endpoint = true;
+        Self { origin, ..self }
     }
 
     fn set_invalid(&mut self, error: Error) {
@@ -540,12 +573,9 @@ pub(crate) struct Options {
     pub(crate) endpoint: Endpoint,
     /// Whether the caller or the environment has selected NSO.
     pub(crate) nso: bool,
-    /// Set while `endpoint` is NSO's default, although the environment names one.
-    pub(crate) named_nso: Option<Arc<NamedNso>>,
-    /// Whether `endpoint` has NSO's default socket, although the user has not named that path.
-    pub(crate) guesses_nso_socket: bool,
-    /// The users that may listen at a Unix socket. `None` admits all.
-    pub(crate) listener_uids: Option<Vec<u32>>,
+    /// Whether neither of them has named `endpoint`.
+    pub(crate) is_default_endpoint: bool,
+    pub(crate) server_uids: Option<Vec<u32>>,
     pub(crate) token: Option<Secret>,
     pub(crate) secret: Option<Secret>,
     pub(crate) access_check: AccessCheck,

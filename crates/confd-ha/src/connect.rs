@@ -1,22 +1,18 @@
 //! Connecting and the handshake, which all kinds of socket share, and retries with backoff.
 
-use std::time::Duration;
-
-use quorate_codec::confd_ha::NSO_PORT;
 use quorate_codec::confd_ha::handshake::{
     ClientKind, HandshakeReply, HandshakeRequest, ProtocolVersion,
 };
 use quorate_codec::confd_ha::session::{Handshake, HandshakeError, Progress};
 use quorate_codec::{Backoff, Reconnect};
 use quorate_support::timer::{sleep, timeout};
-use rustix::process::geteuid;
 use tokio_util::codec::Framed;
 use tracing::{debug, warn};
 
 use crate::builder::{BadVersion, Options};
 use crate::error::Cause;
 use crate::socket::{self, Socket, is_hangup};
-use crate::{Endpoint, Error, ErrorKind};
+use crate::{Error, ErrorKind, trust};
 
 /// A connection after its handshake.
 pub(crate) type Connection = Framed<Socket, Handshake>;
@@ -77,19 +73,7 @@ async fn handshake(
         }
         other => Error::unexpected("the handshake", &other),
     };
-    if let Some(named) = &options.named_nso {
-        named.check(place);
-    }
-    if options.guesses_nso_socket {
-        check_guessed_socket(&socket).await?;
-    }
-    if let (Some(uids), Socket::Right(stream)) = (&options.listener_uids, &socket) {
-        let uid =
-            stream.peer_cred().map_err(|error| Error::connect(place, error, options.nso))?.uid();
-        if !uids.contains(&uid) {
-            return Err(Cause::RejectedListener { endpoint: place.clone(), uid }.into());
-        }
-    }
+    trust::check(options, &socket, place).await?;
     let mut framed = Framed::new(socket, Handshake::new());
     // A daemon that rejects the client may close before a message is written. The next read then
     // returns its reply, or the failure.
@@ -109,25 +93,6 @@ async fn handshake(
             Some(_) => {}
             None => return Err(closed()),
         }
-    }
-}
-
-/// Fails if a third user listens at NSO's default socket while NSO's TCP port answers too.
-///
-/// Any user can create that socket, and an NSO up to 6.6 leaves it free.
-pub(crate) async fn check_guessed_socket(socket: &Socket) -> Result<(), Error> {
-    const PORT_TIMEOUT: Duration = Duration::from_secs(1);
-    let Socket::Right(stream) = socket else { return Ok(()) };
-    let listener = stream.peer_cred().map_err(|error| {
-        Error::connect(&Endpoint::Unix(Endpoint::NSO_LOCAL_SOCKET.into()), error, true)
-    })?;
-    let uid = listener.uid();
-    if uid == 0 || uid == geteuid().as_raw() {
-        return Ok(());
-    }
-    match timeout(PORT_TIMEOUT, socket::open(&Endpoint::localhost(NSO_PORT))).await {
-        Ok(Ok(_)) => Err(Cause::AmbiguousNso { uid }.into()),
-        _ => Ok(()),
     }
 }
 

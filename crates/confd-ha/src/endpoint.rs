@@ -30,7 +30,8 @@ impl Endpoint {
     /// Returns the default endpoints of a local NSO: the Unix socket of 6.7 and later, then TCP.
     ///
     /// The socket's path is `NCS_IPC_PATH` if that is set, and
-    /// [`NSO_LOCAL_SOCKET`](Self::NSO_LOCAL_SOCKET) otherwise.
+    /// [`NSO_LOCAL_SOCKET`](Self::NSO_LOCAL_SOCKET) otherwise. Given this value, a builder selects
+    /// the address as [`Builder::nso`](crate::Builder::nso) does.
     pub fn nso() -> Self {
         Self::nso_at(std::env::var_os("NCS_IPC_PATH"))
     }

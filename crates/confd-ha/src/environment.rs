@@ -2,10 +2,8 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
-use tracing::warn;
 
 use crate::Endpoint;
 use crate::error::Error;
@@ -13,7 +11,7 @@ use crate::error::Error;
 /// The daemon, as the environment describes it.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Environment {
-    /// `None` keeps the endpoint of a builder that has selected NSO.
+    /// `None` if no variable names an address.
     pub(crate) endpoint: Option<Endpoint>,
     /// Whether the variables are those of NSO.
     pub(crate) nso: bool,
@@ -26,16 +24,14 @@ impl Environment {
         let set = |name: &str| var(name).filter(|value| !value.is_empty());
         let (confd_file, nso_file) = (set("CONFD_IPC_ACCESS_FILE"), set("NCS_IPC_ACCESS_FILE"));
         let (endpoint, nso) = if has_confd_address(&var) {
-            (tcp(&set, "CONFD_IPC_ADDR", "CONFD_IPC_PORT", CONFD_PORT)?, false)
-        } else if let Some(endpoint) = Self::read_nso(&var)?.endpoint {
-            (endpoint, true)
-        } else if confd_file.is_none() && nso_file.is_some() {
-            (Endpoint::nso_at(None), true)
+            (Some(tcp(&set, "CONFD_IPC_ADDR", "CONFD_IPC_PORT", CONFD_PORT)?), false)
         } else {
-            (Endpoint::localhost(CONFD_PORT), false)
+            let endpoint = Self::read_nso(&var)?.endpoint;
+            let nso = endpoint.is_some() || (confd_file.is_none() && nso_file.is_some());
+            (endpoint, nso)
         };
         let access_file = confd_file.or(nso_file);
-        Ok(Self { endpoint: Some(endpoint), nso, access_file: access_file.map(PathBuf::from) })
+        Ok(Self { endpoint, nso, access_file: access_file.map(PathBuf::from) })
     }
 
     /// Reads the variables for a daemon that is known to be NSO. Its Unix socket comes first.
@@ -50,39 +46,6 @@ impl Environment {
         };
         let access_file = set("NCS_IPC_ACCESS_FILE").or_else(|| set("CONFD_IPC_ACCESS_FILE"));
         Ok(Self { endpoint, nso: true, access_file: access_file.map(PathBuf::from) })
-    }
-}
-
-/// The endpoint that NSO's variables name, for a builder that may connect elsewhere.
-#[derive(Debug)]
-pub(crate) struct NamedNso {
-    endpoint: Endpoint,
-    /// Whether the last connection went elsewhere.
-    was_bypassed: AtomicBool,
-}
-
-impl NamedNso {
-    /// Returns `None` if the variables name no valid endpoint.
-    pub(crate) fn read(var: impl Fn(&str) -> Option<OsString>) -> Option<Self> {
-        let endpoint = match Environment::read_nso(var).ok()?.endpoint? {
-            Endpoint::Tcp { host, port } if host == "localhost" => Endpoint::localhost(port),
-            endpoint => endpoint,
-        };
-        Some(Self { endpoint, was_bypassed: AtomicBool::new(false) })
-    }
-
-    /// Warns if a connection has gone elsewhere, unless the previous one did too.
-    pub(crate) fn check(&self, connected: &Endpoint) {
-        let is_bypassed = *connected != self.endpoint;
-        let was_bypassed = self.was_bypassed.swap(is_bypassed, Ordering::Relaxed);
-        if is_bypassed && !was_bypassed {
-            warn!(
-                %connected,
-                named = %self.endpoint,
-                "this may be another NSO than the NCS_IPC variables name; to follow them, use \
-                 Client::builder().nso().from_env()"
-            );
-        }
     }
 }
 
@@ -128,16 +91,19 @@ mod tests {
     #[test]
     fn which_variable_wins() {
         for (vars, endpoint, nso) in [
-            (&[][..], "127.0.0.1:4565", false),
+            (&[][..], "", false),
             (&[("CONFD_IPC_PORT", "1")], "127.0.0.1:1", false),
             (&[("CONFD_IPC_ADDR", "::1")], "[::1]:4565", false),
             (&[("NCS_IPC_ADDR", "10.0.0.1")], "10.0.0.1:4569", true),
             (&[("NCS_IPC_PATH", "/tmp/nso"), ("NCS_IPC_PORT", "1")], "/tmp/nso", true),
             (&[("NCS_IPC_PATH", "/tmp/nso"), ("CONFD_IPC_PORT", "1")], "127.0.0.1:1", false),
-            (&[("CONFD_IPC_PORT", "")], "127.0.0.1:4565", false),
+            (&[("CONFD_IPC_PORT", "")], "", false),
         ] {
             let environment = read(vars).unwrap();
-            assert_eq!(environment.endpoint.unwrap().to_string(), endpoint);
+            assert_eq!(
+                environment.endpoint.map(|named| named.to_string()).unwrap_or_default(),
+                endpoint
+            );
             assert_eq!((environment.nso, environment.access_file), (nso, None));
         }
     }
@@ -153,12 +119,10 @@ mod tests {
     #[test]
     fn an_access_file_shows_the_product_where_no_address_does() {
         let ncs = ("NCS_IPC_ACCESS_FILE", "/n");
-        let of = |vars: &[_]| {
-            read(vars).map(|read| (read.endpoint.unwrap().to_string(), read.nso)).unwrap()
-        };
-        assert_eq!(of(&[ncs]), ("/tmp/nso/nso-ipc or 127.0.0.1:4569".into(), true));
-        assert_eq!(of(&[ncs, ("CONFD_IPC_ACCESS_FILE", "/c")]), ("127.0.0.1:4565".into(), false));
-        assert_eq!(of(&[ncs, ("CONFD_IPC_PORT", "1")]), ("127.0.0.1:1".into(), false));
+        let is_nso = |vars: &[_]| read(vars).unwrap().nso;
+        assert!(is_nso(&[ncs]));
+        assert!(!is_nso(&[ncs, ("CONFD_IPC_ACCESS_FILE", "/c")]));
+        assert!(!is_nso(&[ncs, ("CONFD_IPC_PORT", "1")]));
     }
 
     #[test]
@@ -182,12 +146,6 @@ mod tests {
         let confd = ("CONFD_IPC_ACCESS_FILE", "/c");
         assert_eq!(file(&[confd]), PathBuf::from("/c"));
         assert_eq!(file(&[confd, ("NCS_IPC_ACCESS_FILE", "/n")]), PathBuf::from("/n"));
-    }
-
-    #[test]
-    fn localhost_names_the_default_address() {
-        let named = NamedNso::read(lookup(&[("NCS_IPC_ADDR", "localhost")])).unwrap();
-        assert_eq!(named.endpoint, Endpoint::localhost(NSO_PORT));
     }
 
     #[test]

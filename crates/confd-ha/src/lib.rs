@@ -82,6 +82,9 @@
 //!
 //! # Security
 //!
+//! At a default address, the client sends nothing unless root or its own user listens there; see
+//! [`Builder::server_uids`].
+//!
 //! The token is sent in cleartext, so use loopback or a Unix socket. Tokens and secrets are omitted
 //! from `Debug` output and logs, and zeroed on drop. The access check authenticates only the
 //! client, and with either digest ([`AccessCheck`]) only a long random secret withstands an
@@ -116,6 +119,7 @@ mod socket;
 mod stamp;
 mod timer;
 mod token;
+mod trust;
 mod watch;
 
 pub use builder::{BadVersion, Builder};

@@ -39,6 +39,8 @@ pub enum Setting {
     SubscriptionForm,
     /// [`Builder::max_frame`](crate::Builder::max_frame).
     MaxFrame,
+    /// [`Builder::server_uids`](crate::Builder::server_uids).
+    ServerUids,
 }
 
 impl Hint {
@@ -85,6 +87,7 @@ impl Setting {
             Self::Sizes => "sizes",
             Self::SubscriptionForm => "subscription_form",
             Self::MaxFrame => "max_frame",
+            Self::ServerUids => "server_uids",
         }
     }
 }
@@ -120,10 +123,12 @@ pub(super) fn for_cause(cause: &Cause) -> Option<Hint> {
             "possible causes: the daemon is busy or hangs, its host is down or behind a firewall, \
              or another program listens there",
         ),
-        Cause::AmbiguousNso { .. } => Hint {
-            nso_advice: Some("call Builder::unix or Builder::tcp after Builder::nso"),
-            ..Hint::new("any user can create that socket, so give the address of your NSO")
-        },
+        Cause::Untrusted { .. } => {
+            Hint::set(Setting::ServerUids, "if this is the right daemon, accept its user")
+        }
+        Cause::UnknownListener { .. } => Hint::new(
+            "unless the daemon is stopping, skip this check: name its address, and list no users",
+        ),
         Cause::Handshake { failure, request, .. } => for_handshake(failure, request.access)?,
         Cause::ClosedInHandshake { access, .. } => for_access_mismatch(*access),
         Cause::ClosedInSubscription(_) => Hint::set(

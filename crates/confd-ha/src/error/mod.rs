@@ -10,7 +10,7 @@ use quorate_codec::DecodeError;
 use quorate_codec::confd_ha::access::AccessCheck;
 use quorate_codec::confd_ha::handshake::{HandshakeReply, HandshakeRequest};
 use quorate_codec::confd_ha::session::{Closed, HandshakeFailure, SessionError};
-use quorate_codec::confd_ha::{Address, ErrorCode, NSO_PORT, Refusal};
+use quorate_codec::confd_ha::{Address, ErrorCode, Refusal};
 
 use crate::Endpoint;
 
@@ -52,12 +52,15 @@ pub enum ErrorKind {
     Unavailable,
     /// The daemon rejected the client, or this user lacks permission on its socket.
     AccessDenied,
+    /// The listener, or the path to it, belongs to a user that is not
+    /// [trusted](crate::Builder::server_uids). Nothing was sent.
+    Untrusted,
     /// The daemon uses a different protocol version.
     BadVersion,
     /// The daemon's data model requires larger sizes in the handshake.
     BadSizes,
     /// An argument or setting is invalid, or a secret file is missing, empty or accessible to other
-    /// users, or [NSO's address is ambiguous](crate::Builder::nso). Nothing was sent.
+    /// users. Nothing was sent.
     InvalidInput,
     /// The operation timed out.
     Timeout,
@@ -169,12 +172,13 @@ impl Error {
         }
     }
 
-    /// Returns the uid of a listener that is not among the
-    /// [`listener_uids`](crate::Builder::listener_uids).
+    /// Returns the [`server_uids`](crate::Builder::server_uids) with which an untrusted listener would
+    /// be accepted.
     #[doc(hidden)]
-    pub fn rejected_listener(&self) -> Option<u32> {
+    pub fn needed_uids(&self) -> Option<&[u32]> {
         match &*self.cause {
-            Cause::RejectedListener { uid, .. } => Some(*uid),
+            Cause::Untrusted { needed, .. } => Some(needed),
+            Cause::AlreadyClosed(first) => first.needed_uids(),
             _ => None,
         }
     }
@@ -195,7 +199,9 @@ impl Error {
             Cause::Connect { endpoint, error, .. } => {
                 !(endpoint.has_file() && error.kind() == io::ErrorKind::PermissionDenied)
             }
-            Cause::ConnectTimeout(_) | Cause::AmbiguousNso { .. } => true,
+            Cause::ConnectTimeout(_) | Cause::Untrusted { .. } | Cause::UnknownListener { .. } => {
+                true
+            }
             _ => false,
         }
     }
@@ -296,7 +302,9 @@ impl fmt::Display for Message<'_> {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.message())?;
-        self.hint().map_or(Ok(()), |hint| write!(f, "; {hint}"))
+        self.hint().map_or(Ok(()), |hint| write!(f, "; {hint}"))?;
+        // The argument of the setting that the hint ends with.
+        self.needed_uids().map_or(Ok(()), |uids| write!(f, "({uids:?})"))
     }
 }
 
@@ -353,14 +361,15 @@ pub(crate) enum Cause {
         is_nso: bool,
     },
     ConnectTimeout(Endpoint),
-    /// This user listens at NSO's default socket, and its TCP port answers too.
-    AmbiguousNso {
+    Untrusted {
+        /// The listener, or a part of its path.
+        what: String,
         uid: u32,
+        needed: Vec<u32>,
     },
-    /// This user listens in the daemon's place.
-    RejectedListener {
+    UnknownListener {
         endpoint: Endpoint,
-        uid: u32,
+        error: io::Error,
     },
     Handshake {
         endpoint: Endpoint,
@@ -433,7 +442,6 @@ impl Cause {
         match self {
             Self::Invalid(_)
             | Self::NoToken
-            | Self::AmbiguousNso { .. }
             | Self::Token { .. }
             | Self::AccessFile { .. }
             | Self::TooLong { .. } => ErrorKind::InvalidInput,
@@ -451,7 +459,8 @@ impl Cause {
                 HandshakeFailure::Unavailable => ErrorKind::Unavailable,
                 _ => ErrorKind::Protocol,
             },
-            Self::RejectedListener { .. }
+            Self::Untrusted { .. } => ErrorKind::Untrusted,
+            Self::UnknownListener { .. }
             | Self::ClosedInHandshake { .. }
             | Self::ClosedInSubscription(_) => ErrorKind::Unavailable,
             Self::Refused { .. } => ErrorKind::Refused,
@@ -508,6 +517,7 @@ impl Cause {
             Self::Connect { endpoint, error, .. } if endpoint.places().len() == 1 => Some(error),
             Self::Token { problem: SecretProblem::Io(error), .. }
             | Self::AccessFile { problem: SecretProblem::Io(error), .. }
+            | Self::UnknownListener { error, .. }
             | Self::ClosedInSubscription(Some(error))
             | Self::Lost(Some(error)) => Some(error),
             Self::Handshake { failure: HandshakeFailure::Malformed(error), .. }
@@ -541,13 +551,8 @@ impl fmt::Display for Cause {
                 }
             }
             Self::ConnectTimeout(endpoint) => write!(f, "no answer from {endpoint} within the connect timeout"),
-            Self::AmbiguousNso { uid } => write!(
-                f,
-                "cannot tell which is NSO: the user with uid {uid} listens at {}, and {} answers too; nothing was sent",
-                Endpoint::NSO_LOCAL_SOCKET,
-                Endpoint::localhost(NSO_PORT),
-            ),
-            Self::RejectedListener { endpoint, uid } => write!(f, "the listener at {endpoint} has uid {uid}, which is not the daemon's; nothing was sent"),
+            Self::Untrusted { what, uid, .. } => write!(f, "{what} belongs to uid {uid}, which is not trusted; nothing was sent"),
+            Self::UnknownListener { endpoint, error } => write!(f, "cannot tell which user listens at {endpoint}: {error}; nothing was sent"),
             Self::Handshake { endpoint, failure, request } => {
                 write!(f, "the handshake with {endpoint} failed: ")?;
                 fmt_handshake(failure, request, f)

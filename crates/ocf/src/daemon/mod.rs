@@ -131,9 +131,7 @@ impl Daemon {
             Ok(status) => return Ok(status),
             Err(error) if error.is_timeout() => return Err(DaemonState::Silent),
             Err(Error::Stranger(stranger)) => return Err(DaemonState::Unidentified(stranger)),
-            Err(Error::Daemon(error)) if error.kind() == ErrorKind::Unavailable => {
-                DaemonState::Starting
-            }
+            Err(error) if is_unavailable(&error) => DaemonState::Starting,
             Err(error) => DaemonState::Refusing(error.to_string()),
         };
         Err(match self.listener().await {
@@ -526,8 +524,13 @@ fn recorded_process(run_directory: &Path) -> Option<Process> {
 
 /// Whether an order failed because the daemon is starting or stopping.
 pub(crate) fn is_starting(error: &Error) -> bool {
-    error.status() == Some(ErrorCode::BadState)
-        || matches!(error, Error::Daemon(error) if error.kind() == ErrorKind::Unavailable)
+    error.status() == Some(ErrorCode::BadState) || is_unavailable(error)
+}
+
+/// Whether the daemon takes no connection. A stranger in its place counts as its absence.
+fn is_unavailable(error: &Error) -> bool {
+    let Error::Daemon(error) = error else { return false };
+    matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Untrusted)
 }
 
 #[cfg(test)]

@@ -45,6 +45,11 @@ pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
     }
 }
 
+/// The user that listens at the guessed socket, if the client has refused it.
+fn rejected_listener(error: &confd_ha::Error) -> Option<u32> {
+    error.needed_uids()?.first().copied()
+}
+
 /// Each order has a connection of its own: a daemon has one HA socket, and an operator may need it.
 #[derive(Clone, Debug)]
 pub(crate) struct Orders {
@@ -104,7 +109,7 @@ impl Orders {
         let builder = installation.access_file.iter().fold(builder, Builder::access_file);
         let builder = protocol.into_iter().fold(builder, Builder::protocol);
         let users = self.guess_at(endpoint).map(Guess::users);
-        let builder = users.into_iter().fold(builder, Builder::listener_uids);
+        let builder = users.into_iter().fold(builder, Builder::server_uids);
         builder.bad_version(BadVersion::Fail).endpoint(endpoint.clone())
     }
 
@@ -165,7 +170,7 @@ impl Orders {
 
     /// Whether connecting has failed because of a user that the next connection will accept.
     async fn has_rejected_daemon(&self, endpoint: &Endpoint, error: &confd_ha::Error) -> bool {
-        let rejected = self.guess_at(endpoint).zip(error.rejected_listener());
+        let rejected = self.guess_at(endpoint).zip(rejected_listener(error));
         let Some((guess, user)) = rejected else { return false };
         guess.admit(user).await && guess.users().contains(&user)
     }
@@ -177,7 +182,7 @@ impl Orders {
         error: &confd_ha::Error,
     ) -> Result<bool, Error> {
         let Some(guess) = self.guess_at(endpoint) else { return Ok(false) };
-        let stranger = match error.rejected_listener() {
+        let stranger = match rejected_listener(error) {
             // After an I/O error, such as a full queue, no connection has shown the listener.
             None if error.source().is_some() => guess.stranger().await,
             rejected => rejected,

@@ -35,6 +35,10 @@ pub(crate) struct Target {
     /// local socket, or else 127.0.0.1:4569.
     #[arg(long, global = true, conflicts_with = "embedded")]
     nso: bool,
+    /// The user that the daemon runs as; can be given several times. At a default address, it defaults
+    /// to 0 and our own user. Any other address is not checked by default.
+    #[arg(long = "server-uid", value_name = "UID", global = true)]
+    server_uids: Vec<u32>,
     /// Uses a fake daemon inside this program.
     #[arg(long, global = true)]
     embedded: bool,
@@ -80,6 +84,9 @@ impl Target {
         }
         if let Some(path) = &self.unix {
             builder = builder.unix(path);
+        }
+        if !self.server_uids.is_empty() {
+            builder = builder.server_uids(self.server_uids.iter().copied());
         }
         if sends_token {
             if let Some(token) = read_token(self.token_file.as_deref())? {

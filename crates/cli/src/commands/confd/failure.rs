@@ -19,14 +19,16 @@ impl From<Error> for Failure {
 
 /// An error and its causes, in the words of this command.
 pub(crate) fn text(error: &Error) -> String {
-    advised(error.message(), error.hint().and_then(advice))
+    advised(error.message(), error.hint().and_then(|hint| advice(hint, error)))
 }
 
 /// The advice of a hint; `None` if it concerns a setting that has no flag.
-fn advice(hint: Hint) -> Option<String> {
+fn advice(hint: Hint, error: &Error) -> Option<String> {
     if hint.has_nso_advice() {
         return Some(format!("{}; {NSO_ADDRESS}", hint.text()));
     }
+    let uids = error.needed_uids().unwrap_or_default();
+    let uid_flags = Vec::from_iter(uids.iter().map(|uid| format!("--server-uid {uid}"))).join(" ");
     let flag = match hint.setting() {
         None | Some(Setting::SubscriptionForm) => return Some(hint.text().to_owned()),
         Some(Setting::Token) => "CONFD_HA_TOKEN or --token-file",
@@ -34,6 +36,7 @@ fn advice(hint: Hint) -> Option<String> {
         Some(Setting::AccessCheck) => "--access-check",
         Some(Setting::Protocol) => "--protocol",
         Some(Setting::Sizes) => "--sizes",
+        Some(Setting::ServerUids) => &uid_flags,
         Some(_) => return None,
     };
     Some(format!("{} with {flag}", hint.text()))

@@ -66,8 +66,12 @@ async fn forward(
     let unreachable = |text: String| {
         Failure::without_code(Exit::NotThere, text).about(format_args!("daemon {number}"))
     };
-    // A builder keeps an invalid address to itself until it is used, and selects the default.
-    builder.check_endpoint().await?;
+    if builder.checks_listener()? {
+        return Err(Failure::usage(
+            "--record cannot check who listens at the daemon's address; name it with --addr or \
+             --unix, and omit --server-uid",
+        ));
+    }
     let socket = directory.join(number.to_string());
     let places = resolve(builder.selected_endpoint()).await;
     let mut errors = Vec::new();
@@ -81,19 +85,11 @@ async fn forward(
 }
 
 async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<Place>> {
-    let alternatives = match endpoint {
-        Endpoint::FirstOf(alternatives) => alternatives.as_slice(),
-        single => std::slice::from_ref(single),
-    };
-    let mut places = Vec::new();
-    for alternative in alternatives {
-        match alternative {
-            Endpoint::Unix(path) => places.push(Place::Unix(path.clone())),
-            Endpoint::Tcp { host, port } => {
-                places.extend(lookup_host((host.as_str(), *port)).await?.map(Place::Tcp));
-            }
-            other => return Err(io::Error::other(format!("cannot record {other}"))),
+    match endpoint {
+        Endpoint::Unix(path) => Ok(vec![Place::Unix(path.clone())]),
+        Endpoint::Tcp { host, port } => {
+            Ok(lookup_host((host.as_str(), *port)).await?.map(Place::Tcp).collect())
         }
+        other => Err(io::Error::other(format!("cannot record {other}"))),
     }
-    Ok(places)
 }
