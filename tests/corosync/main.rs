@@ -12,4 +12,5 @@ mod names;
 mod quickstart;
 mod quorum;
 mod reloads;
+mod suspended;
 mod votequorum;

@@ -119,6 +119,21 @@ impl Node {
         shm_dirs(self.pid())
     }
 
+    /// Panics if the daemon spins during the next second. An idle one uses 5 ms of processor time,
+    /// and one that spins uses all that it can get.
+    pub fn assert_does_not_spin(&self) {
+        let used_ns = || -> u64 {
+            let path = format!("/proc/{}/schedstat", self.pid().as_raw_pid());
+            let times = std::fs::read_to_string(path).expect("the daemon runs");
+            times.split(' ').next().and_then(|time| time.parse().ok()).expect("it is a number")
+        };
+        let before = used_ns();
+        std::thread::sleep(Duration::from_secs(1));
+        let used_ms = (used_ns() - before) / 1_000_000;
+        println!("corosync has used {used_ms} ms of processor time in a second");
+        assert!(used_ms < 100, "corosync spins: {used_ms} ms in a second");
+    }
+
     /// Runs a future on a single-threaded runtime in the node's namespace.
     pub fn run<T: Send>(&self, future: impl AsyncFnOnce() -> T + Send) -> T {
         self.namespace().run(|| runtime::block_on(with_timeout(future())))

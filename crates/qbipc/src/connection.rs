@@ -99,8 +99,8 @@ impl Connection {
     /// Returns `true` if the server applies any level of flow control.
     ///
     /// [`Transmit::push`] rejects requests only at the level that stops every client. At other
-    /// levels, the caller must hold back the requests that are subject to flow control. The server
-    /// does not announce when flow control ends.
+    /// levels, the caller should hold them back too, because a libqb server spins for as long as it
+    /// leaves a request unread. The server does not announce when flow control ends.
     pub fn is_stopped(&self) -> bool {
         self.transport.flow_control() != 0
     }

@@ -87,10 +87,11 @@ fn call_bound_to_a_connection_fails_when_that_connection_ends() {
 #[test]
 fn connection_loss_fails_every_call_without_resending() {
     let mut client = up::<Group>();
-    client.session.set_stopped(true);
     let sent = [client.get(1), client.call(Request::Late(2))];
-    let unsent = [client.get(3), client.call(say(4, true)), client.call(Request::Insist(5))];
     assert_eq!(client.go().len(), 2);
+    client.session.set_stopped(true);
+    let unsent = [client.get(3), client.call(say(4, true)), client.call(Request::Insist(5))];
+    assert_eq!(client.go(), []);
     assert!(client.session.waits_for_flow());
     client.lose();
     assert!(!client.session.waits_for_flow());
@@ -122,7 +123,6 @@ fn backoff_on_a_lost_connection_does_not_delay_the_next_connection() {
 #[test]
 fn close_fails_each_pending_and_later_call_once() {
     let mut client = up::<Group>();
-    client.session.set_stopped(true);
     let calls = [client.get(1), client.call(say(2, true)), client.call(Request::Late(3))];
     assert!(client.go_one().is_some());
     client.session.close();

@@ -99,7 +99,6 @@ fn many_calls_fail_on_connection_loss_or_close() {
 #[test]
 fn many_calls_are_sent_and_answered() {
     let (mut client, tickets) = calls(ORDERS[3]);
-    client.session.set_stopped(true);
     let mut gone = client.session.owed() as u64;
     while client.session.owed() > 0 {
         client.reply(id::GET, 0);

@@ -5,7 +5,7 @@ fn parts(number: u64, parts: u32) -> Request {
 }
 
 #[test]
-fn flow_control_holds_only_gated_requests_and_keeps_their_order() {
+fn flow_control_holds_every_request_and_gated_ones_follow_in_order() {
     let mut client = up::<Group>();
     client.session.set_stopped(true);
     let first = client.call(say(1, true));
@@ -15,10 +15,14 @@ fn flow_control_holds_only_gated_requests_and_keeps_their_order() {
     assert_eq!(client.go(), []);
     assert!(client.session.waits_for_flow());
     client.get(5);
-    assert_eq!(client.go(), [(id::GET, 5)]);
+    assert_eq!(client.go(), []);
     client.session.abandon(given_up);
     client.session.set_stopped(false);
-    assert_eq!(client.go(), [(id::SAY, 1), (id::PARTS, 3)], "none overtakes one in parts");
+    assert_eq!(
+        client.go(),
+        [(id::GET, 5), (id::SAY, 1), (id::PARTS, 3)],
+        "none overtakes one in parts"
+    );
     assert!(matches!(client.outcome(first), Some(Ok(Outcome::Sent))));
     client.reply(id::GET, 5);
     client.reply(id::PARTS, 3);
@@ -49,7 +53,7 @@ fn only_a_one_way_request_in_an_open_empty_lane_bypasses_the_queue() {
     assert!(passes(&client, say(1, true)) && passes(&client, say(1, false)));
     assert!(!passes(&client, Request::Get(1)), "it has a reply");
     client.session.set_stopped(true);
-    assert!(!passes(&client, say(2, true)) && passes(&client, say(2, false)));
+    assert!(!passes(&client, say(2, true)) && !passes(&client, say(2, false)));
     client.call(parts(3, 2));
     client.session.set_stopped(false);
     assert!(!passes(&client, say(4, true)), "one waits");

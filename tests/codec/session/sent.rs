@@ -14,16 +14,18 @@ fn timed_out<V: Variant>(client: &mut Client<V>, call: Ticket) -> bool {
 fn timed_out_call_counts_as_sent_only_while_in_flight() {
     let mut client = up::<Group>();
     let deadline = Some(client.now + PAUSE);
-    client.session.set_stopped(true);
-    let queued = client.session.call(say(1, true), deadline);
     let owed = client.session.call(Request::Get(2), deadline);
     let insists = client.session.call(Request::Insist(3), deadline);
+    client.go();
+    client.session.set_stopped(true);
+    let queued = client.session.call(say(1, true), deadline);
     client.go();
     client.reply(id::GET, 2);
     client.refuse(CsError::TryAgain);
     assert!(client.outcome(owed).unwrap().is_ok());
     assert!(!timed_out(&mut client, queued));
     assert_eq!(client.error(insists), CallError::Timeout { sent: false }, "it was turned away");
+    client.session.set_stopped(false);
     let deadline = Some(client.now + PAUSE);
     let owed = client.session.call(Request::Get(4), deadline);
     client.go();

@@ -103,7 +103,7 @@ fn count(state: &NodesState) -> Option<usize> {
     state.known().map(Nodes::len)
 }
 
-struct Stateless;
+pub(crate) struct Stateless;
 
 impl StateMachine for Stateless {
     type Output = ();

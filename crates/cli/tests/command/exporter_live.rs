@@ -1,10 +1,13 @@
 //! The exporter on real corosyncs, next to corosync's own tools.
 
+use std::time::Duration;
+
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
+use votequorum::{Client, Vote};
 
 use crate::corosync::stable_cluster;
 use crate::exporter_process::{Exporter, Metrics};
-use quorate_tests::live::{Node, skip_unless};
+use quorate_tests::live::{Cluster, Node, skip_unless, time_shared};
 
 const TOOLS: [&str; 4] =
     ["corosync", "corosync-quorumtool", "corosync-cfgtool", "corosync-cmapctl"];
@@ -198,4 +201,25 @@ fn three_nodes_of_which_one_dies() {
     ] {
         assert_eq!(metrics.value(name, labels), value, "{name} {labels:?}");
     }
+}
+
+#[test]
+fn corosync_does_not_spin_while_a_ring_waits_for_the_device() {
+    skip_unless!(available(&TOOLS));
+    let cluster = Cluster::start_with(2, QbIpcType::Shm, |config| {
+        time_shared(config).qdevice(120_000, 120_000).token(Duration::from_secs(3))
+    });
+    let node = cluster.node(1);
+    let ring = node.fields("corosync-quorumtool", &["-s"])["Ring ID"].parse().unwrap();
+    node.run(async || {
+        let device = Client::connect().await.unwrap();
+        device.qdevice_register("Q").await.unwrap();
+        device.qdevice_poll("Q", Vote::Yes, ring).await.unwrap();
+    });
+    let exporter = Exporter::start_in(node.corosync().namespace(), "");
+    let value = |name| exporter.scrape().value(name, &[]);
+    wait_until("the exporter follows", || value("quorate_memberships_total").is_some());
+    cluster.node(2).end(Signal::TERM);
+    wait_until("the ring waits", || value("quorate_quorum_undecided") == Some(1.0));
+    node.assert_does_not_spin();
 }

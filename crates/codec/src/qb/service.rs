@@ -205,7 +205,8 @@ pub trait Request<S: Service>: Debug + Send {
         false
     }
 
-    /// Returns `true` if the request is held back during flow control, as libcpg's messages are.
+    /// Returns `true` if the request belongs to a stream that flow control paces, as cpg's messages do.
+    /// Such requests go one at a time, and after all others.
     fn is_gated(&self) -> bool {
         false
     }

@@ -219,8 +219,7 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// the daemon responds. So a stopped daemon is detected within two intervals. Calls and events
     /// are not affected, but a new track waits for the daemon before it reports the current state.
     ///
-    /// While corosync waits for a quorum device, it serves only votequorum, and spins on a waiting ping of
-    /// any other service: a `Watch` of corosync-quorum is then unknown, not `forming`.
+    /// While corosync waits for a quorum device, it answers only the pings of votequorum.
     #[must_use]
     pub fn keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         self.settings.keep_alive = interval.into();

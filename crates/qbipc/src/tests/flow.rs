@@ -4,7 +4,7 @@ use tokio::time::timeout;
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn gated_requests_wait_for_the_daemon_and_others_pass() {
+async fn every_request_waits_for_the_end_of_flow_control() {
     let wire = Wire::idle();
     let client = connect::<Tracked>(&wire).await.with_timeout(60 * SECOND);
     wire.set_stopped(true);
@@ -15,19 +15,31 @@ async fn gated_requests_wait_for_the_daemon_and_others_pass() {
         })
         .collect();
     let other = spawn(get(&client, 9));
-    sleep(SECOND).await;
-    assert_eq!(wire.with(|state| state.requests.clone()), [(id::GET, [9, 0])]);
-    wire.serve();
-    assert_eq!(other.await.unwrap().unwrap().number, 9);
     sleep(10 * SECOND).await;
+    assert_eq!(wire.with(|state| state.requests.clone()), []);
     // Nothing rings when the daemon takes requests again.
     wire.set_stopped(false);
     sleep(Duration::from_millis(10)).await;
     let numbers: Vec<_> = wire.with(|state| state.requests.iter().map(|r| r.1[0]).collect());
-    assert_eq!(numbers, [0, 1, 2]);
+    assert_eq!(numbers, [9, 0, 1, 2]);
+    wire.serve();
+    assert_eq!(other.await.unwrap().unwrap().number, 9);
     for call in gated {
         call.await.unwrap().unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn keep_alive_sends_no_ping_under_flow_control() {
+    let wire = Wire::idle();
+    let port = Port::accepting(&wire);
+    let _client = port.builder::<Made<Tracked>>().keep_alive(SECOND).connect().await.unwrap();
+    wire.set_stopped(true);
+    sleep(10 * SECOND).await;
+    assert_eq!(wire.with(|state| state.requests.len()), 0);
+    wire.set_stopped(false);
+    sleep(Duration::from_millis(10)).await;
+    assert_eq!(wire.with(|state| state.requests.len()), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -49,13 +61,13 @@ async fn a_request_goes_at_once_or_never() {
     assert!(client.try_send(say(1, true)).unwrap());
     wire.set_stopped(true);
     assert!(!client.try_send(say(2, true)).unwrap());
-    assert!(client.try_send(say(3, false)).unwrap(), "it does not wait for flow control");
+    assert!(!client.try_send(say(3, false)).unwrap());
     let error = client.try_send(Request::Get(4)).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Protocol);
     wire.set_stopped(false);
     sleep(SECOND).await;
     let numbers: Vec<_> = wire.with(|state| state.requests.iter().map(|r| r.1[0]).collect());
-    assert_eq!(numbers, [1, 3]);
+    assert_eq!(numbers, [1]);
 }
 
 /// The driver has not noticed yet.

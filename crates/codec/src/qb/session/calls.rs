@@ -442,7 +442,11 @@ impl<S: Service> Calls<S> {
         self.stopped = stopped;
     }
 
-    /// Returns whether flow control holds back a request.
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stopped
+    }
+
+    /// Returns whether flow control holds back a gated request.
     pub(super) fn waits_for_flow(&self) -> bool {
         self.stopped && self.lanes.of(Lane::Gated).calls.len() > 0
     }
@@ -510,8 +514,8 @@ impl<S: Service> Calls<S> {
         let queue = self.lanes.of(lane);
         let is_free = queue.calls.len() == 0 && queue.held_by.is_none() && self.exclusive.is_none();
         let is_shut = || self.gate.as_ref().is_some_and(|gate| !gate.admits(request));
-        let is_stopped = lane == Lane::Gated && (self.stopped || is_shut());
-        if self.connected.is_none() || !is_free || is_stopped || request.class() != Class::OneWay {
+        let is_held = !self.may_send() || (lane == Lane::Gated && is_shut());
+        if is_held || !is_free || request.class() != Class::OneWay {
             return false;
         }
         let start = head.len();
@@ -531,7 +535,7 @@ impl<S: Service> Calls<S> {
 
     /// Returns the first request that is ready to be sent.
     fn next_request(&self) -> Option<(Lane, Ticket, Class)> {
-        if self.connected.is_none() || self.exclusive.is_some() {
+        if !self.may_send() || self.exclusive.is_some() {
             return None;
         }
         // Once a request is blocked on reply space, later lanes may not take any. Otherwise a stream of
@@ -539,9 +543,6 @@ impl<S: Service> Calls<S> {
         let mut blocked = false;
         for (lane, queue) in self.lanes.in_order() {
             let Some(ticket) = queue.head() else { continue };
-            if lane == Lane::Gated && self.stopped {
-                continue;
-            }
             let call = self.calls.get(ticket)?;
             let Stage::Request(outgoing) = &call.stage else { return None };
             let class = outgoing.request.class();
@@ -554,6 +555,11 @@ impl<S: Service> Calls<S> {
             blocked = true;
         }
         None
+    }
+
+    /// Under flow control libqb reads no request, and its event loop spins for as long as one waits.
+    fn may_send(&self) -> bool {
+        self.connected.is_some() && !self.stopped
     }
 
     fn may_follow_late(&self, call: &Call<S>) -> bool {

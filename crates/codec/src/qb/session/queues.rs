@@ -13,7 +13,7 @@ pub(super) enum Lane {
     Own,
     /// Requests of users.
     Main,
-    /// Requests that wait while the daemon asks for flow control.
+    /// The stream of messages that causes flow control, after all others.
     Gated,
 }
 

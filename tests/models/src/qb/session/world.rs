@@ -286,8 +286,8 @@ impl<V: Variant> World<V> {
             let _ = self.session.transmit(&mut BytesMut::new(), send);
             let Some((id, numbers)) = received else { return };
             let is_gated = id == id::PARTS || (id == id::SAY && numbers[1] != 0);
+            assert!(!self.stopped, "it waits for flow control");
             if is_gated {
-                assert!(!self.stopped, "it waits for flow control");
                 assert!(numbers[0] >= self.last_gated, "in the order of the calls");
                 self.last_gated = numbers[0];
             }
