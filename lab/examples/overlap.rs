@@ -11,15 +11,15 @@ use std::time::{Duration, Instant};
 use quorate_fixtures::live::{
     Config, Corosync, Namespace, Network, QbIpcType, available, wait_until,
 };
-use votequorum::{Client, Monitor, NodeId, QuorumView, Watch};
+use votequorum::{Monitor, NodeId, QuorumView};
 
 /// With the consensus timeout of 1980 ms, the default limit is 5130 ms.
 const TOKEN: Duration = Duration::from_millis(1650);
 const LIMITS_MS: [Option<u64>; 4] = [None, Some(2500), Some(1500), Some(1000)];
 const STEP: Duration = Duration::from_millis(20);
 
-/// A `Watch` and a `Monitor` for each limit, on one node.
-struct Node(Watch, Vec<Monitor>);
+/// A `Monitor` without limits and one for each limit, on one node.
+struct Node(Monitor, Vec<Monitor>);
 
 #[derive(Clone, Copy, Default)]
 struct Tally {
@@ -73,7 +73,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("{faults} faults\n| limit | overlaps | seconds | usable |");
     let limits = LIMITS_MS.map(|ms| ms.map_or_else(|| "default".into(), |ms| format!("{ms} ms")));
-    for (limit, tally) in ["none (`Watch`)".to_owned()].iter().chain(&limits).zip(tallies) {
+    for (limit, tally) in ["none: what corosync says".to_owned()].iter().chain(&limits).zip(tallies)
+    {
         let (time, usable) =
             ((STEP * tally.overlapping).as_secs_f64(), 100 * tally.usable / samples);
         println!("| {limit} | {} | {time:.1} | {usable} % |", tally.overlaps);
@@ -122,7 +123,9 @@ impl Node {
                 Monitor::builder().max_age(limit.map(Duration::from_millis)).connect().await?,
             );
         }
-        let _ = sender.send(Self(Client::connect().await?.watch().await?, monitors));
+        let day = Duration::from_secs(86_400);
+        let unlimited = Monitor::builder().max_age(day).max_silence(day).max_undecided(day);
+        let _ = sender.send(Self(unlimited.connect().await?, monitors));
         std::future::pending().await
     }
 

@@ -13,7 +13,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "corosync-cpg",
         &["corosync-cmap", "corosync-quorum", "qbipc", "quorate-codec", "quorate-support"],
     ),
-    ("corosync-quorum", &["qbipc", "quorate-codec", "quorate-support"]),
+    ("corosync-quorum", &["qbipc", "quorate-codec", "quorate-support", "votequorum"]),
     ("corosync-cmap", &["qbipc", "quorate-codec", "quorate-support"]),
     ("corosync-cfg", &["qbipc", "quorate-codec"]),
     ("confd-ha", &["quorate-codec", "quorate-support"]),

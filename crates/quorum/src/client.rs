@@ -4,6 +4,7 @@ use quorate_codec::corosync::TrackFlags;
 use quorate_codec::quorum::getquorate::GetQuorate;
 use quorate_codec::quorum::gettype::GetType;
 use quorate_codec::quorum::{Quorum, QuorumType, Reply, Request};
+use votequorum::CompanionSlot;
 
 use crate::track::Track;
 use crate::watch::Watch;
@@ -51,6 +52,7 @@ use crate::{Builder, Error};
 #[doc(alias = "quorum_context_set")]
 pub struct Client {
     pub(crate) inner: qbipc::engine::Client<Quorum>,
+    pub(crate) companion: CompanionSlot,
 }
 
 impl Client {
@@ -120,7 +122,7 @@ impl Client {
     /// `None` disables the timeout.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
-        Self { inner: self.inner.with_timeout(timeout) }
+        Self { inner: self.inner.with_timeout(timeout), companion: self.companion.clone() }
     }
 
     /// Subscribes to membership and quorum notifications.
@@ -149,12 +151,11 @@ impl Client {
         Track::start(self, flags).await
     }
 
-    /// Creates a [`Watch`] and waits for the initial state.
+    /// Creates a [`Watch`] and waits for the initial state, which is
+    /// [unknown](Watch#when-the-state-is-unknown) if the quorum is in doubt for more than a second.
     ///
     /// With [`Builder::reconnect`](crate::Builder::reconnect) the watch survives daemon restarts,
-    /// during which the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown). Set
-    /// [`Builder::keep_alive`](crate::Builder::keep_alive) to detect a paused daemon, which sends
-    /// no notifications.
+    /// during which the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown).
     ///
     /// # Errors
     ///
@@ -179,6 +180,6 @@ qbipc::client_methods! {
 
 impl From<qbipc::engine::Client<Quorum>> for Client {
     fn from(inner: qbipc::engine::Client<Quorum>) -> Self {
-        Self { inner }
+        Self { inner, companion: CompanionSlot::for_new_client() }
     }
 }

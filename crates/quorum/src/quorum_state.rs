@@ -7,7 +7,8 @@ use quorate_codec::quorum::StateView;
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum QuorumState {
-    /// The client is disconnected or the daemon is unresponsive. Any earlier state is stale.
+    /// The client is disconnected, or the quorum is [in doubt](crate::Watch#when-the-state-is-unknown).
+    /// Any earlier state is stale.
     #[default]
     Unknown,
     /// The state last reported by the daemon.

@@ -1,4 +1,5 @@
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
@@ -6,6 +7,7 @@ use qbipc::engine::{Begin, Observer, Reader};
 use quorate_codec::corosync::TrackFlags;
 use quorate_codec::quorum::Quorum;
 use quorate_support::watch::{Source, Watcher};
+use votequorum::{Companion, Verdict};
 
 use crate::{Client, Error, QuorumState};
 
@@ -14,11 +16,20 @@ const CAPACITY: usize = 64;
 
 /// Tracks the current membership and quorum.
 ///
-/// Created by [`Client::watch`]. It needs no task of its own: [`now`](Self::now) is current no
-/// matter how rarely it is called.
+/// Created by [`Client::watch`]. [`now`](Self::now) is current no matter how rarely it is called.
 ///
 /// It is also a [`Stream`] of the states that [`changed`](Self::changed) returns. When the client
 /// closes, the stream yields the reason as an error, then `None`.
+///
+/// # When the state is unknown
+///
+/// The state is unknown whenever the verdict of a default [`votequorum::Monitor`] is: corosync is down
+/// or hangs, it has lost the token, or a new ring needs the vote of a quorum device. If the daemon has
+/// no votequorum or no statistics, a watch trusts it for as long as it answers; without votequorum, it
+/// waits 3 s for an answer.
+///
+/// The watches of a client share such a monitor, at the same [cost](votequorum::Watch#cost) as those of
+/// votequorum.
 ///
 /// # Examples
 ///
@@ -50,17 +61,17 @@ impl Watch {
         let topic = TrackFlags::CHANGES;
         let reader = client.inner.subscribe_with(topic, Begin::Now, CAPACITY).await?;
         let reader = reader.into_internal();
-        let source =
-            QuorumSource { client: client.clone(), reader, observer: client.inner.observer() };
-        let initial = source.state();
+        let companion = client.companion.get_or_start(&client.inner).await;
+        let observer = client.inner.observer();
+        let source = QuorumSource { client: client.clone(), reader, observer, companion };
+        let initial = source.current();
         Ok(Self { inner: Watcher::new(source, initial) })
     }
 
     /// Returns the current state.
     ///
     /// This first receives pending notifications, at the cost of a few system calls, so the state
-    /// is current even if the runtime has been blocked. While it is blocked, only this method sends
-    /// keep-alives, so detecting a paused daemon takes up to three calls, one interval apart.
+    /// is current even if the runtime has been blocked.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }
@@ -115,17 +126,26 @@ struct QuorumSource {
     client: Client,
     reader: Reader<Quorum>,
     observer: Observer<Quorum>,
+    companion: Arc<Companion>,
 }
 
 impl QuorumSource {
     fn now(&self) -> QuorumState {
         self.observer.peek();
-        self.reader.catch_up();
-        self.state()
+        self.current()
     }
 
-    fn state(&self) -> QuorumState {
-        self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view))
+    fn current(&self) -> QuorumState {
+        let verdict = self.companion.verdict();
+        self.reader.catch_up();
+        self.state(&verdict)
+    }
+
+    fn state(&self, verdict: &Verdict) -> QuorumState {
+        let state = self.reader.view().map_or(QuorumState::Unknown, |view| QuorumState::of(&view));
+        let is_backed =
+            state.known().is_some_and(|view| verdict.backs(view.ring_seq, view.quorate));
+        if is_backed { state } else { QuorumState::Unknown }
     }
 
     /// Discards the events, which the reader has folded into its view, and registers the task.
@@ -147,15 +167,16 @@ impl Source for QuorumSource {
         last: &QuorumState,
     ) -> Poll<Result<QuorumState, Error>> {
         self.observer.take(cx.waker());
+        let verdict = self.companion.verdict();
         self.drain(cx)?;
-        let state = self.state();
-        if state == *last || !state.is_quorate() {
+        let state = self.state(&verdict);
+        if state == *last || state.known().is_some_and(|view| !view.quorate) {
             return Poll::Ready(Ok(state));
         }
-        // If the runtime was idle, the connection may have ended unnoticed.
+        // The connection may have news that the runtime has not noticed, such as its end.
         self.reader.catch_up();
         self.drain(cx)?;
-        Poll::Ready(Ok(self.state()))
+        Poll::Ready(Ok(self.state(&verdict)))
     }
 
     fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<QuorumState> {

@@ -16,7 +16,7 @@ use quorate_codec::votequorum::{
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::{Builder, Corosync3, CsError, Error, ExtraInfo, Track, Watch};
+use crate::{Builder, CompanionSlot, Corosync3, CsError, Error, ExtraInfo, Track, Watch, sibling};
 
 /// A client of the votequorum service of the local corosync.
 ///
@@ -63,6 +63,7 @@ pub struct Client {
     context: Arc<AtomicU64>,
     /// The runtime that drives the connection.
     pub(crate) runtime: Option<Handle>,
+    pub(crate) companion: CompanionSlot,
 }
 
 impl Client {
@@ -106,9 +107,7 @@ impl Client {
     /// deadline.
     #[must_use]
     pub fn with_timeout(&self, timeout: impl Into<Option<Duration>>) -> Self {
-        let context = Arc::clone(&self.context);
-        let runtime = self.runtime.clone();
-        Self { inner: self.inner.with_timeout(timeout), context, runtime }
+        Self { inner: self.inner.with_timeout(timeout), ..self.clone() }
     }
 
     /// Returns the value set by [`set_context`](Self::set_context), initially 0.
@@ -199,7 +198,7 @@ impl Client {
     /// events.
     ///
     /// While corosync waits for a quorum device, that first state pairs the new members with the
-    /// previous quorum. A [`Watch`] corrects this; a track reports what was sent.
+    /// previous quorum. A [`Watch`] is unknown then; a track reports what was sent.
     ///
     /// TRACKSTART, request id 3; nothing is sent if the client is already tracking.
     ///
@@ -216,11 +215,11 @@ impl Client {
         Track::start(self, flags, context).await
     }
 
-    /// Watches the cluster's quorum. Returns once the initial state is known.
+    /// Watches the cluster's quorum. Returns with the initial state, which is
+    /// [unknown](Watch#when-the-state-is-unknown) if the quorum is in doubt for more than a second.
     ///
     /// With [`Builder::reconnect`](crate::Builder::reconnect) it survives restarts of the
-    /// daemon; the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown) meanwhile. To detect a stopped daemon, set
-    /// [`Builder::keep_alive`](crate::Builder::keep_alive).
+    /// daemon; the state is [`QuorumState::Unknown`](crate::QuorumState::Unknown) meanwhile.
     ///
     /// # Errors
     ///
@@ -319,21 +318,30 @@ impl Client {
 
     /// Sets the votes of the quorum device.
     ///
-    /// **This succeeds even if no device is configured.** corosync then expects votes that nothing
-    /// casts, which can cost the quorum: a value of 1 does so on a single node.
-    ///
     /// As with [`set_votes`](Self::set_votes), **any value but 1 can make corosync-qdevice exit**.
     ///
-    /// SETVOTES, request id 2, for node 0.
+    /// SETVOTES, request id 2, for node 0. It follows a GETINFO, and a read of cmap if the call raises
+    /// the votes while no device is registered.
     ///
     /// # Errors
     ///
-    /// See [`set_votes`](Self::set_votes). The device is never reported as unknown.
+    /// - [`ErrorKind::InvalidInput`](crate::ErrorKind::InvalidInput): the call would raise the votes,
+    ///   and no device is configured or registered. corosync would expect votes that nothing casts,
+    ///   which can cost the quorum.
+    /// - The daemon's refusals of [`set_votes`](Self::set_votes), except that of an unknown node.
     ///
     /// # Cancel safety
     ///
     /// See [`Client`].
     pub async fn set_qdevice_votes(&self, votes: u32) -> Result<(), Error> {
+        // Whatever becomes of these reads, the change has not been sent.
+        let is_phantom = self.adds_votes_without_a_device(votes).await;
+        if is_phantom.map_err(|error| error.with_may_have_executed(false))? {
+            return Err(Error::invalid_input(
+                "no quorum device is configured or registered, so nothing would cast these votes; \
+                 add `quorum.device` to corosync.conf and reload it, or register a device first",
+            ));
+        }
         self.change_votes(Request::SetVotes(SetVotes { node: NodeId::QDEVICE, votes })).await
     }
 
@@ -341,6 +349,19 @@ impl Client {
     /// corosync 3.0 or later**: see [`Corosync3`].
     pub fn extra_info(&self, _version: Corosync3) -> ExtraInfo<'_> {
         ExtraInfo { client: self }
+    }
+
+    async fn adds_votes_without_a_device(&self, votes: u32) -> Result<bool, Error> {
+        let local = self.local_info().await?;
+        if votes <= local.qdevice_votes || local.qdevice_name.is_some() {
+            return Ok(false);
+        }
+        match sibling::fetch(self, "quorum.device.model").await {
+            Ok(model) => Ok(model.is_none()),
+            // Without cmap, only its votes show that a device is configured.
+            Err(error) if sibling::is_absent(&error) => Ok(local.qdevice_votes == 0),
+            Err(error) => Err(error),
+        }
     }
 
     /// The daemon changes its own copy before it sends the change, and keeps that if sending fails.
@@ -503,6 +524,7 @@ qbipc::client_methods! {
 
 impl From<qbipc::engine::Client<Votequorum>> for Client {
     fn from(inner: qbipc::engine::Client<Votequorum>) -> Self {
-        Self { inner, context: Arc::default(), runtime: Handle::try_current().ok() }
+        let runtime = Handle::try_current().ok();
+        Self { inner, context: Arc::default(), runtime, companion: CompanionSlot::for_new_client() }
     }
 }

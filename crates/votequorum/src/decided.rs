@@ -59,15 +59,20 @@ impl Decided {
     }
 }
 
-/// Whether `members` may have quorum if the quorum device votes for them; `true` if in doubt.
-pub(crate) async fn is_attainable(client: &Client, members: &[NodeId]) -> Result<bool, Error> {
+/// Whether `members` may have quorum; `true` if in doubt.
+///
+/// The quorum device has not voted for them yet, so it counts only with `presumes_vote`.
+pub(crate) async fn is_attainable(
+    client: &Client,
+    members: &[NodeId],
+    presumes_vote: bool,
+) -> Result<bool, Error> {
     // These can lower the quorum, or grant it without a majority.
-    let exceptions = NodeInfoFlags::TWONODE
-        | NodeInfoFlags::LAST_MAN_STANDING
-        | NodeInfoFlags::ALLOW_DOWNSCALE
-        | NodeInfoFlags::QDEVICE_MASTER_WINS;
+    let mut exceptions =
+        NodeInfoFlags::TWONODE | NodeInfoFlags::LAST_MAN_STANDING | NodeInfoFlags::ALLOW_DOWNSCALE;
+    exceptions.set(NodeInfoFlags::QDEVICE_MASTER_WINS, presumes_vote);
     let local = client.local_info().await?;
-    let mut votes = local.qdevice_votes;
+    let mut votes = if presumes_vote { local.qdevice_votes } else { 0 };
     for id in members {
         let node = client.get_info(*id).await?;
         // The votes of a node that joins are unknown until it announces them.
@@ -177,10 +182,10 @@ mod tests {
         Client::builder().connect_options(fake.node(1).connect_options()).connect().await.unwrap()
     }
 
-    /// Whether the nodes from 1 to `last` may have quorum.
+    /// Whether the nodes from 1 to `last` may have quorum if the device votes for them.
     async fn is_attainable_up_to(client: &Client, last: u32) -> bool {
         let members: Vec<_> = (1..=last).map(NodeId::from).collect();
-        is_attainable(client, &members).await.unwrap()
+        is_attainable(client, &members, true).await.unwrap()
     }
 
     #[tokio::test(start_paused = true)]

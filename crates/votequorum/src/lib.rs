@@ -34,7 +34,7 @@
 //! # Behaviour
 //!
 //! - [`Client`] is cheap to clone and can be shared between tasks. Clones use one connection,
-//!   driven by a background task. An idle connection takes no CPU time.
+//!   driven by a background task. An idle connection without a [`Watch`] takes no CPU time.
 //! - Calls are pipelined: by default up to 64 are in flight
 //!   ([`Builder::window`]), and the daemon answers them in order.
 //! - Every call has a deadline, which defaults to 5 s ([`Builder::call_timeout`],
@@ -103,6 +103,8 @@ mod watch;
 
 pub use client::Client;
 pub use extra_info::{Corosync3, ExtraInfo};
+#[doc(hidden)]
+pub use monitor::{Companion, CompanionSlot};
 pub use monitor::{Monitor, MonitorBuilder, Reason, Verdict};
 pub use qbipc::engine::{Error, ErrorKind, EventFd, Hint, LossReason, Setting, Transport};
 pub use qbipc::{ConnectOptions, SocketNamespace};

@@ -6,7 +6,8 @@ use quorate_codec::votequorum::{Node, NodeId, NodeInfo, NodeState, RingId, State
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum QuorumState {
-    /// The client is disconnected, or the daemon is unresponsive. Any earlier state is stale.
+    /// The client is disconnected, or the quorum is [in doubt](crate::Watch#when-the-state-is-unknown).
+    /// Any earlier state is stale.
     #[default]
     Unknown,
     /// The state of one membership.

@@ -9,6 +9,7 @@ use quorate_codec::cmap::get::{Get, Got};
 use quorate_codec::cmap::{Cmap, Key, Reply, Request, Room, Value};
 use quorate_codec::qb::service::Service;
 use quorate_support::timer::sleep;
+use tokio::task::JoinSet;
 
 use crate::{Client, CsError, Error};
 
@@ -35,6 +36,17 @@ pub(crate) async fn get(
         Err(error) if error.status() == Some(CsError::NotExist) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Like [`get`], over a new connection. That needs the client's runtime, and the caller may be polled
+/// by another executor.
+pub(crate) async fn fetch(client: &Client, key: &'static str) -> Result<Option<Value>, Error> {
+    let cmap = builder(client);
+    let read = async move { get(&cmap.connect().await?, key, Room::SMALL).await };
+    let Some(runtime) = &client.runtime else { return Box::pin(read).await };
+    let mut task = JoinSet::new();
+    task.spawn_on(read, runtime);
+    task.join_next().await.and_then(Result::ok).unwrap_or_else(|| Err(client.inner.close_error()))
 }
 
 /// Reads a setting of corosync.conf whose value was `previous`, and returns the value in use.

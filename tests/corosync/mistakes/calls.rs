@@ -12,7 +12,7 @@ use quorate_fixtures::live::Signal;
 use quorate_tests::testbed::{Setup, THREE};
 use quorate_tests::text::assert_says;
 use tokio::time::sleep;
-use votequorum::{CsError, Monitor, QuorumView, Reconnect, Verdict, Vote, Watch};
+use votequorum::{CsError, Monitor, QuorumView, Reconnect, TrackFlags, Verdict, Vote, Watch};
 
 use super::SHORT;
 
@@ -41,8 +41,13 @@ fn calling_while_corosync_waits_for_the_quorum_device() {
         let mut watch = bed.spawn(1, async move { watcher.watch().await }).await.unwrap().unwrap();
         let whole = until(&mut watch, |view| view.members.len() == 2 && view.forming.is_none());
         votes.qdevice_poll("Q", Vote::Yes, whole.await.ring_id).await.unwrap();
+        let mut track = votes.track(TrackFlags::CHANGES_ONLY, 0).await.unwrap();
         bed.isolate(2);
-        let forming = until(&mut watch, |view| view.forming.is_some()).await.forming.unwrap();
+        let forming = loop {
+            if let votequorum::Event::Nodelist(nodelist) = track.next().await.unwrap().unwrap() {
+                break nodelist.ring_id;
+            }
+        };
 
         // The second call of each client is behind the first.
         for _ in 0..2 {
@@ -241,21 +246,5 @@ fn sending_a_request_with_the_wrong_method_of_the_engine() {
         assert_says(&error, &["has a reply", "`call`"], &["unexpected reply", "version"]);
 
         client.call(Call::Request(Request::LocalGet)).await.unwrap();
-    });
-}
-
-#[test]
-fn giving_votes_to_a_device_that_does_not_exist_costs_a_single_node_its_quorum() {
-    Setup { nodes: 1, ..THREE }.on_both(async |bed| {
-        let builder = bed.votequorum(1);
-        let scenario = bed.spawn(1, async move {
-            let client = builder.connect().await.unwrap();
-            let mut watch = client.watch().await.unwrap();
-            until(&mut watch, |view| view.quorate).await;
-            client.set_qdevice_votes(1).await.unwrap();
-            until(&mut watch, |view| !view.quorate).await;
-            assert_eq!(client.local_info().await.unwrap().highest_expected, 2);
-        });
-        scenario.await.unwrap();
     });
 }

@@ -30,20 +30,17 @@ async fn a_paused_node_counts_a_rejoin_although_it_stayed_quorate() {
 /// corosync sends a client that connects during a membership change the new members with the old quorum.
 #[tokio::test(start_paused = true)]
 async fn a_late_watch_does_not_pair_the_old_quorum_with_the_new_members() {
-    on_fakes(Config::new([1, 2, 3]).bus_delay(Duration::from_secs(1)), async |fake| {
+    let config = Config::new([1, 2, 3]).realistic_timing().bus_delay(Duration::from_millis(200));
+    on_fakes(config, async |fake| {
         let mut watch = connect(fake).await.watch().await.unwrap();
         let whole = |state: &QuorumState| state.known().is_some_and(|view| view.members.len() == 3);
         watch.wait_for(whole).await.unwrap();
         fake.partition(&[vec![1], vec![2, 3]]).unwrap();
         let forms = |state: &QuorumState| state.known().is_some_and(|view| view.forming.is_some());
         let before = watch.wait_for(forms).await.unwrap();
-        let mut late = connect(fake).await.watch().await.unwrap();
-        let seen = late.now();
         let known = before.known().unwrap();
-        let seen = seen.known().unwrap();
-        assert_eq!((seen.ring_id, &seen.members), (known.ring_id, &known.members));
-        assert_eq!((seen.quorate, seen.forming), (true, known.forming));
-        let after = late.changed().await.unwrap();
+        // It waits for the decision, which takes less than a second.
+        let after = connect(fake).await.watch().await.unwrap().now();
         let after = after.known().unwrap();
         assert_eq!((after.quorate, after.members.len()), (false, 1));
         assert_eq!((after.ring_id, after.forming), (known.forming, None));

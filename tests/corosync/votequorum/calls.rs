@@ -163,7 +163,7 @@ fn set_votes_changes_the_totals_and_refuses_invalid_votes() {
         let error = client.set_votes(1, 1).await.unwrap_err();
         assert_eq!(error.status(), Some(CsError::InvalidParam));
 
-        // The daemon accepts votes for a device even if there is none.
+        client.qdevice_register("Q").await.unwrap();
         client.set_qdevice_votes(1).await.unwrap();
         let expected = track.next().await.unwrap().unwrap();
         println!("{expected:?}");

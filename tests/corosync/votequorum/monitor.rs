@@ -14,7 +14,9 @@ use quorate_fixtures::record::Proxy;
 use quorate_tests::warnings::Warnings;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance, sleep, timeout};
-use votequorum::{Client, ErrorKind, Monitor, MonitorBuilder, Reason, Verdict, Vote};
+use votequorum::{
+    Client, ErrorKind, MasterWins, Monitor, MonitorBuilder, NodeInfoFlags, Reason, Verdict, Vote,
+};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
@@ -85,7 +87,7 @@ pub(super) async fn with_device(nodes: u32) -> (FakeCorosync, Client) {
     (fake, client)
 }
 
-async fn vote(fake: &FakeCorosync, client: &Client, vote: Vote) {
+pub(super) async fn vote(fake: &FakeCorosync, client: &Client, vote: Vote) {
     client.qdevice_poll("Q", vote, fake.membership().unwrap().0).await.unwrap();
 }
 
@@ -100,7 +102,8 @@ async fn a_node_without_a_token_is_unknown_although_corosync_says_quorate() {
         assert!((DETECTION..DETECTION + 2 * SECOND).contains(&after), "{drops:?}: {after:?}");
         holds(&mut monitor, MINUTE, |now| *now == verdict).await;
         assert!(monitor.token_age() > Some(MINUTE));
-        assert!(client(&fake).await.watch().await.unwrap().now().is_quorate());
+        let info = client(&fake).await.local_info().await.unwrap();
+        assert!(info.flags.contains(NodeInfoFlags::QUORATE));
         assert_eq!(builder(&fake).connect().await.unwrap().now(), verdict);
         fake.merge();
         until(&mut monitor, Verdict::is_quorate).await;
@@ -228,9 +231,35 @@ async fn a_daemon_without_statistics_is_unknown_by_default() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_quorum_device_does_not_interrupt_the_survivor() {
-    let (fake, client) = with_device(2).await;
+async fn ring_that_needs_the_vote_of_the_device_is_unknown_until_it_has_it() {
+    for master_wins in [MasterWins::Deny, MasterWins::Allow] {
+        let (fake, client) = with_device(2).await;
+        client.qdevice_master_wins("Q", master_wins).await.unwrap();
+        let mut monitor = quorate(builder(&fake)).await;
+        fake.partition(&[vec![1], vec![2]]).unwrap();
+        until(&mut monitor, |now| now.known().is_some_and(|view| view.forming.is_some())).await;
+        let (verdict, after) = loss(&mut monitor).await;
+        assert_eq!(verdict, Verdict::Unknown(Reason::Undecided));
+        assert!(after <= SECOND / 10 + TICK, "{after:?}");
+        holds(&mut monitor, 20 * SECOND, |now| *now == verdict).await;
+        vote(&fake, &client, Vote::Yes).await;
+        until(&mut monitor, Verdict::is_quorate).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn ring_that_has_enough_votes_without_the_device_is_not_interrupted() {
+    let (fake, _client) = with_device(4).await;
     let mut monitor = quorate(builder(&fake)).await;
+    fake.crash(4).unwrap();
+    holds(&mut monitor, 30 * SECOND, Verdict::is_quorate).await;
+    assert!(monitor.now().known().unwrap().forming.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn max_undecided_keeps_the_verdict_while_the_device_is_slow() {
+    let (fake, client) = with_device(2).await;
+    let mut monitor = quorate(builder(&fake).max_undecided(MINUTE)).await;
     let mut hasty = quorate(builder(&fake).max_undecided(SECOND)).await;
     fake.crash(2).unwrap();
     holds(&mut monitor, 30 * SECOND, Verdict::is_quorate).await;
@@ -244,7 +273,7 @@ async fn a_slow_quorum_device_does_not_interrupt_the_survivor() {
 #[tokio::test(start_paused = true)]
 async fn a_partition_that_cannot_win_does_not_wait_for_the_device() {
     let (fake, _client) = with_device(4).await;
-    let mut monitor = quorate(builder(&fake)).await;
+    let mut monitor = quorate(builder(&fake).max_undecided(MINUTE)).await;
     let start = Instant::now();
     fake.partition(&[vec![1], vec![2, 3, 4]]).unwrap();
     until(&mut monitor, |now| now.known().is_some_and(|view| view.forming.is_some())).await;

@@ -6,11 +6,11 @@ use quorate_codec::qb::auth::ConnectionType;
 use quorate_fixtures::corosync::Fault;
 use quorate_fixtures::corosync::engine::{Config, Direction};
 use tokio::time::{Instant, advance, sleep};
-use votequorum::{CsError, Monitor, Reason, Verdict};
+use votequorum::{CsError, Monitor, Reason, Verdict, Vote};
 
 use super::monitor::{
     DETECTION, MEMBER_STATUS, MINUTE, SECOND, TICK, TOKEN, builder, cmap, holds, loss, quorate,
-    three, with_device,
+    three, vote, with_device,
 };
 use super::support::announce_ring;
 
@@ -159,15 +159,18 @@ async fn deleted_sync_timeout_counts_until_a_reload_succeeds() {
 /// A new membership suspends the connection to cmap, so the monitor makes another.
 #[tokio::test(start_paused = true)]
 async fn deleted_sync_timeout_outlasts_the_connection_that_has_read_it() {
-    let (fake, _client) = with_device(2).await;
+    let (fake, client) = with_device(3).await;
     let cmap = cmap(&fake).await;
     cmap.set(SYNC_TIMEOUT, 5000_u32).await.unwrap();
+    fake.leave(3).unwrap();
+    vote(&fake, &client, Vote::Yes).await;
     let mut monitor = quorate(builder(&fake)).await;
     cmap.set("config.reload_status", 7_i32).await.unwrap();
     cmap.delete(SYNC_TIMEOUT).await.unwrap();
-    fake.crash(2).unwrap();
+    // With it, the nodes have enough votes without the device.
+    fake.join(3).unwrap();
     monitor.wait_for(|now| now.known().is_some_and(|view| view.forming.is_some())).await.unwrap();
-    assert_expires(&mut monitor, Reason::Undecided, TOKEN_OF_TWO + 5 * SECOND).await;
+    assert_expires(&mut monitor, Reason::Undecided, TOKEN + 5 * SECOND).await;
 }
 
 /// The poll that renews the verdict follows the announcement, and does not wait for its interval.

@@ -5,11 +5,13 @@ use std::time::{Duration, Instant};
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available};
 use quorate_tests::live::{Cluster, Node, skip_unless};
 use quorate_tests::reload;
+use quorate_tests::testbed::{Setup, THREE};
 use tokio::time::timeout;
-use votequorum::{Client, Monitor, Reason, Verdict, Vote};
+use votequorum::{Client, ConnectOptions, Event, Monitor, Reason, TrackFlags, Verdict, Vote};
 
 use super::monitor::holds;
 use super::support::NEVER_EXPIRES;
+use super::watch_evidence::Watches;
 
 const TOKEN: Duration = Duration::from_secs(2);
 /// The token plus the consensus timeout.
@@ -74,6 +76,8 @@ fn a_local_firewall_ends_the_verdict_yes() {
     over_knet_and_udpu(async |cluster, mut monitor, is_udpu| {
         for hook in ["input", "output"] {
             wait_until_quorate(&mut monitor, 3).await;
+            let mut watches = Watches::connect(ConnectOptions::default()).await;
+            watches.until(Some(true)).await;
             firewall(cluster.node(1), hook);
             let start = Instant::now();
             let verdict = until(&mut monitor, |now| !now.is_quorate()).await;
@@ -83,8 +87,9 @@ fn a_local_firewall_ends_the_verdict_yes() {
                 assert_eq!(verdict, Verdict::Unknown(Reason::NoToken));
                 assert!(timeout(TOKEN * 2, monitor.changed()).await.is_err());
                 assert_eq!(Monitor::connect().await.unwrap().now(), verdict);
-                let watch = Client::connect().await.unwrap().watch().await.unwrap();
-                assert!(watch.now().is_quorate(), "corosync itself has not noticed");
+                assert_eq!(watches.now(), [None; 2]);
+                let quorum = corosync_quorum::Client::connect().await.unwrap();
+                assert!(quorum.quorate().await.unwrap(), "corosync itself has not noticed");
             }
             run_tool(cluster.node(1), "nft", "flush ruleset");
         }
@@ -119,10 +124,14 @@ fn the_verdict_stays_yes_when_another_node_fails() {
 fn silence_is_unknown_and_a_reload_changes_the_limit() {
     over_knet_and_udpu(async |cluster, mut monitor, _| {
         wait_until_quorate(&mut monitor, 3).await;
+        let mut watches = Watches::connect(ConnectOptions::default()).await;
+        watches.until(Some(true)).await;
         cluster.nodes[0].signal(Signal::STOP);
         let verdict = until(&mut monitor, |now| !now.is_quorate()).await;
         assert_eq!(verdict, Verdict::Unknown(Reason::Silent));
+        watches.until(None).await;
         cluster.nodes[0].signal(Signal::CONT);
+        watches.until(Some(true)).await;
         wait_until_quorate(&mut monitor, 3).await;
 
         // This blocks the runtime, and with it the monitor's task.
@@ -146,14 +155,15 @@ fn silence_is_unknown_and_a_reload_changes_the_limit() {
 #[ignore = "slow"]
 fn the_verdict_waits_for_a_device_that_a_refused_reload_deleted() {
     skip_unless!(available(&["corosync", "corosync-cfgtool", "corosync-cmapctl"]));
-    let cluster = Cluster::start_with(2, QbIpcType::Shm, |config| {
+    // Three of these nodes are quorate without the device.
+    let cluster = Cluster::start_with(4, QbIpcType::Shm, |config| {
         config.token(TOKEN).qdevice(NEVER_EXPIRES, NEVER_EXPIRES)
     });
     cluster.node(1).run(async || {
         // A busy machine can stall this process, which is not what this tests.
         let builder = Monitor::builder().max_silence(Duration::from_secs(60));
         let mut monitor = builder.connect().await.unwrap();
-        let whole = until(&mut monitor, |now| now.is_quorate() && has_members(now, 2)).await;
+        let whole = until(&mut monitor, |now| now.is_quorate() && has_members(now, 4)).await;
         let device = Client::connect().await.unwrap();
         device.qdevice_register("D").await.unwrap();
         device.qdevice_poll("D", Vote::Yes, whole.known().unwrap().ring_id).await.unwrap();
@@ -162,5 +172,40 @@ fn the_verdict_waits_for_a_device_that_a_refused_reload_deleted() {
         cluster.node(2).end(Signal::TERM);
         holds(&mut monitor, 3 * TOKEN, Verdict::is_quorate).await;
         assert!(monitor.now().known().unwrap().forming.is_some(), "the device has not voted");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn neither_side_of_a_split_pair_is_quorate_until_the_device_votes() {
+    Setup { nodes: 2, device: true, token: TOKEN, ..THREE }.on_live(async |bed| {
+        let mut sides = Vec::new();
+        for node in [1, 2] {
+            let side = bed.spawn(node, async {
+                let mut monitor = Monitor::connect().await.unwrap();
+                let whole = until(&mut monitor, |now| has_members(now, 2)).await;
+                let device = Client::connect().await.unwrap();
+                device.qdevice_register("D").await.unwrap();
+                device.qdevice_poll("D", Vote::Yes, whole.known().unwrap().ring_id).await.unwrap();
+                let mut watches = Watches::connect(ConnectOptions::default()).await;
+                watches.until(Some(true)).await;
+                (device, monitor, watches)
+            });
+            sides.push(side.await.unwrap());
+        }
+        bed.isolate(2);
+        for (_, monitor, watches) in &mut sides {
+            until(monitor, |now| *now == Verdict::Unknown(Reason::Undecided)).await;
+            watches.until(None).await;
+        }
+
+        let (device, monitor, watches) = &mut sides[0];
+        let mut current = device.track(TrackFlags::CURRENT, 0).await.unwrap();
+        let Ok(Some(Event::Nodelist(alone))) = current.try_next() else { panic!("no nodelist") };
+        device.qdevice_poll("D", Vote::Yes, alone.ring_id).await.unwrap();
+        wait_until_quorate(monitor, 1).await;
+        watches.until(Some(true)).await;
+        let (_, monitor, watches) = &sides[1];
+        assert_eq!((monitor.now().known(), watches.now()), (None, [None; 2]));
     });
 }

@@ -3,19 +3,19 @@
 use quorate_fixtures::corosync::engine::Sending;
 use quorate_tests::live::{has_corosync, skip_unless};
 use quorate_tests::overload::{drain_send_queue, fill_send_queue, start_cluster};
-use quorate_tests::testbed::THREE;
+use quorate_tests::testbed::{Setup, THREE};
 use votequorum::{Client, CsError, Error};
 
-use crate::votequorum::support::connect;
+use crate::votequorum::support::{NEVER_EXPIRES, connect};
 
 async fn change_all(client: &Client) -> [Result<(), Error>; 3] {
-    [client.set_votes(2, 2).await, client.set_qdevice_votes(1).await, client.set_expected(5).await]
+    [client.set_votes(2, 2).await, client.set_qdevice_votes(0).await, client.set_expected(5).await]
 }
 
 /// Returns whether the daemon shows each of the changes.
 async fn shows_changes(client: &Client) -> [bool; 3] {
     let info = client.get_info(2).await.unwrap();
-    [info.votes == 2, info.qdevice_votes == 1, info.highest_expected == 5]
+    [info.votes == 2, info.qdevice_votes == 0, info.highest_expected == 5]
 }
 
 async fn assert_changes_stay_local(client: &Client) {
@@ -40,7 +40,7 @@ async fn assert_changes_stay_local(client: &Client) {
 
 #[test]
 fn a_change_that_the_fake_cannot_send_may_have_executed() {
-    THREE.on_fake(async |bed| {
+    Setup { nodes: 2, device: true, ..THREE }.on_fake(async |bed| {
         bed.fake().with_cluster(|cluster| cluster.set_sending(1, Sending::Fails));
         assert_changes_stay_local(&connect(bed.votequorum(1)).await).await;
         assert_eq!(shows_changes(&connect(bed.votequorum(2)).await).await, [false; 3]);
@@ -51,7 +51,7 @@ fn a_change_that_the_fake_cannot_send_may_have_executed() {
 #[ignore = "slow"]
 fn a_change_that_corosync_cannot_send_may_have_executed() {
     skip_unless!(has_corosync());
-    let cluster = start_cluster(2, |config| config);
+    let cluster = start_cluster(2, |config| config.qdevice(NEVER_EXPIRES, NEVER_EXPIRES));
     let node = cluster.node(1);
     let peer = cluster.node(2);
     let on_peer =

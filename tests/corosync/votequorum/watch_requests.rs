@@ -14,7 +14,16 @@ use super::support::connect;
 const SECOND: Duration = Duration::from_secs(1);
 
 async fn start() -> (FakeCorosync, Client, Watch) {
-    let fake = quorate_tests::fake::start(Config::new([1, 2, 3]), ConnectionType::Shm);
+    start_with(Config::new([1, 2, 3])).await
+}
+
+/// The token timeout is so long that slow replies do not count as a hang.
+async fn start_patient() -> (FakeCorosync, Client, Watch) {
+    start_with(Config::new([1, 2, 3]).token_timeout(60 * SECOND)).await
+}
+
+async fn start_with(config: Config) -> (FakeCorosync, Client, Watch) {
+    let fake = quorate_tests::fake::start(config, ConnectionType::Shm);
     let builder = Client::builder().service(fake.service()).server_uids([fake.uid()]);
     let client = connect(builder.reconnect(Reconnect::new())).await;
     let watch = client.watch().await.unwrap();
@@ -27,7 +36,7 @@ fn total_votes(state: &QuorumState) -> Option<u32> {
 
 #[tokio::test(start_paused = true)]
 async fn changed_waits_for_the_node_info_unless_quorum_was_lost() {
-    let (fake, _client, mut watch) = start().await;
+    let (fake, _client, mut watch) = start_patient().await;
     fake.inject(Fault::DelayReplies(SECOND));
     for (node, votes) in [(3, Some(2)), (2, None)] {
         fake.leave(node).unwrap();
@@ -38,7 +47,7 @@ async fn changed_waits_for_the_node_info_unless_quorum_was_lost() {
 
 #[tokio::test(start_paused = true)]
 async fn wait_for_starts_without_the_node_info() {
-    let (fake, _client, mut watch) = start().await;
+    let (fake, _client, mut watch) = start_patient().await;
     fake.inject(Fault::DelayReplies(2 * SECOND));
     fake.leave(3).unwrap();
     sleep(SECOND).await;
@@ -48,7 +57,7 @@ async fn wait_for_starts_without_the_node_info() {
 
 #[tokio::test(start_paused = true)]
 async fn refresh_repeats_a_request_that_a_notification_has_overtaken() {
-    let (fake, _client, mut watch) = start().await;
+    let (fake, _client, mut watch) = start_patient().await;
     fake.inject(Fault::DelayReplies(2 * SECOND));
     let leave = async {
         sleep(SECOND).await;
@@ -60,23 +69,13 @@ async fn refresh_repeats_a_request_that_a_notification_has_overtaken() {
 
 #[tokio::test(start_paused = true)]
 async fn unanswered_refresh_makes_the_state_unknown() {
-    let (fake, _client, mut watch) = start().await;
+    let (fake, _client, mut watch) = start_patient().await;
     watch.set_refresh_interval(SECOND);
     fake.inject(Fault::StopReading);
     assert_eq!(timeout(7 * SECOND, watch.changed()).await.unwrap().unwrap(), QuorumState::Unknown);
     fake.inject(Fault::ResumeReading);
     sleep(SECOND).await;
     assert_eq!(watch.now().known().unwrap().info, None);
-}
-
-#[tokio::test(start_paused = true)]
-async fn watch_without_a_device_needs_no_second_connection() {
-    let (fake, client, watch) = start().await;
-    fake.inject(Fault::Die);
-    sleep(5 * SECOND).await;
-    fake.inject(Fault::KeepOut);
-    assert!(watch.now().is_quorate());
-    assert!(client.watch().await.unwrap().now().is_quorate());
 }
 
 #[tokio::test(start_paused = true)]

@@ -87,6 +87,7 @@ fn a_state_that_wait_for_returned_is_no_change() {
     let bed = fake(QbIpcType::Shm, engine::Config::new([1]));
     block_on(async {
         let client = connect(bed.votequorum(1)).await;
+        client.qdevice_register("Q").await.unwrap();
         let mut watch = client.watch().await.unwrap();
         let first = watch.now();
         client.set_qdevice_votes(1).await.unwrap();
@@ -216,6 +217,7 @@ fn a_refresh_finds_unannounced_device_votes() {
         let actor = connect(bed.votequorum(1)).await;
         // More than the device's, so that those do not decide on the quorum.
         actor.set_votes(1, 3).await.unwrap();
+        actor.qdevice_register("Q").await.unwrap();
         let mut watch = client.watch().await.unwrap();
         wait_for_votes(&mut watch, 3).await;
         raise(&actor, 1).await;

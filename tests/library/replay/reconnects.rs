@@ -299,7 +299,7 @@ async fn watch_that_reconnects_sooner_catches_up_with_the_next_subscription() {
         lost.known().unwrap().members.len()
     };
     assert_eq!(playback.verify(Box::pin(sooner)).await.unwrap(), Some(1));
-    assert_eq!(warnings.containing("may miss events").len(), 1);
+    assert_eq!(warnings.containing("may miss events").len(), 2, "of the watch and of its monitor");
 }
 
 /// With a device, a watch that reconnects also asks the quorum service for its current state.

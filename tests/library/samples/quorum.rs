@@ -305,18 +305,18 @@ mod every_notification {
 }
 
 mod reconnecting_client {
+    use std::time::Duration;
+
     use tokio::time::timeout;
 
     use crate::samples::harness::{OnFake, Program, SETTLED, three_nodes};
 
     quorate_tests::from_page! { "docs/library/quorum.md",
-        use std::time::Duration;
         use votequorum::{Client, Error, Reconnect};
 
         async fn connect() -> Result<Client, Error> {
             Client::builder().on_fake()
                 .reconnect(Reconnect::new().including_first())
-                .keep_alive(Duration::from_secs(1))
                 .connect()
                 .await
         }
@@ -335,7 +335,7 @@ mod reconnecting_client {
         fake.join(1).unwrap();
         let mut watch = connecting.finish().await.unwrap().watch().await.unwrap();
         let mut expect = async |quorate: bool| {
-            let limit = if quorate { SETTLED } else { Duration::from_millis(2100) };
+            let limit = if quorate { SETTLED } else { Duration::from_secs(4) };
             let state = watch.wait_for(|state| state.is_quorate() == quorate);
             timeout(limit, state).await.unwrap().unwrap();
         };

@@ -71,6 +71,21 @@ fn a_slow_decision_does_not_interrupt_the_survivor() {
     assert_eq!(long_limit.wait_for("a state", |_| true)["reason"], "membership");
 }
 
+#[test]
+fn notify_is_unknown_while_the_partition_needs_the_vote_of_the_device() {
+    let service = service("needs-vote");
+    let fake = with_voting_device(&service, Config::new([1, 2]));
+    let mut notifies = [&[][..], &["--max-silence", "10min"]].map(|limits| {
+        let mut notify = Running::start(notify(&service).args(limits).args(["--exec", "true"]));
+        wait_for(&mut notify, "yes", "start");
+        notify
+    });
+    fake.crash(2).unwrap();
+    notifies.iter_mut().for_each(|notify| wait_for(notify, "unknown", "undecided"));
+    fake.text("qdevice poll D yes --timeout 1min");
+    notifies.iter_mut().for_each(|notify| wait_for(notify, "yes", "quorum"));
+}
+
 /// Five nodes and the device have six votes, of which four are needed.
 #[test]
 fn only_a_partition_that_can_win_keeps_its_quorum_while_undecided() {

@@ -11,7 +11,7 @@ use super::lifecycle::WaitFor;
 use super::reader::Reader;
 use super::shared::Handle;
 use super::state::{Direct, Operation, now};
-use super::{Builder, Error, EventFd, Observer};
+use super::{Builder, Error, EventFd, Observer, Observers};
 use crate::ConnectOptions;
 use crate::runtime::{self, Arc, Connection};
 
@@ -388,10 +388,10 @@ impl<S: Service> Client<S> {
         Observer::new(self.handle.shared())
     }
 
-    /// Tells all observers of a change that no event has caused.
+    /// Returns a handle to all observers, which does not keep the client open.
     #[doc(hidden)]
-    pub fn notify_observers(&self) {
-        self.handle.shared().lock().notify_observers();
+    pub fn observers(&self) -> Observers<S> {
+        Observers::new(self.handle.shared())
     }
 
     /// Waits for the calls in flight to complete, then closes the client.

@@ -152,7 +152,7 @@ pub use self::error::{Error, ErrorKind};
 pub use self::event_fd::EventFd;
 pub use self::hint::{Hint, Setting};
 #[doc(hidden)]
-pub use self::observer::Observer;
+pub use self::observer::{Observer, Observers};
 pub use self::reader::Reader;
 
 pub use quorate_codec::qb::service::{self, Epoch, Service};

@@ -82,3 +82,29 @@ impl<S: Service> Wake for Slot<S> {
         self.shared.lock().notify_observer(self.key);
     }
 }
+
+/// All observers of a client, for changes that no event of the client causes.
+#[doc(hidden)]
+pub struct Observers<S: Service>(Arc<Shared<S>>);
+
+impl<S: Service> Observers<S> {
+    pub(super) fn new(shared: &Arc<Shared<S>>) -> Self {
+        Self(Arc::clone(shared))
+    }
+
+    /// Records a change of every observer, and wakes their tasks.
+    pub fn notify(&self) {
+        self.0.lock().notify_observers();
+    }
+
+    /// Waits until the client is closed.
+    pub async fn closed(&self) {
+        self.0.closed().await;
+    }
+}
+
+impl<S: Service> fmt::Debug for Observers<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Observers").finish_non_exhaustive()
+    }
+}

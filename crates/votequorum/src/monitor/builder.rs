@@ -20,8 +20,8 @@ use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
 /// keeps its quorum. With corosync's defaults on three nodes, this was seen when a local program sent
 /// 0.7 MB/s, and not at 0.3 MB/s.
 ///
-/// To keep the verdict, raise all three limits. These values suit that cluster; with a quorum device,
-/// add its `sync_timeout` to the 10 s of `max_undecided`:
+/// To keep the verdict, raise all three limits. These values suit that cluster, which has no quorum
+/// device. With one, leave [`max_undecided`](Self::max_undecided) unset.
 ///
 /// ```
 /// use std::time::Duration;
@@ -101,11 +101,24 @@ impl MonitorBuilder {
     /// Defaults to the token timeout, at least 1 s, plus `quorum.device.sync_timeout` if there is a
     /// quorum device.
     ///
-    /// The default outlasts the winning partition's wait for the device, but the loser may still
-    /// report `Yes` after the winner has decided. A partition that lacks quorum even with the
-    /// device's votes waits only 0.1 s.
+    /// By default, a ring whose nodes lack the votes for a quorum waits only 0.1 s. So while it needs
+    /// the quorum device's vote, the verdict is unknown, also on the side that will get the vote.
+    ///
+    /// **With a limit, such a ring keeps its `Yes` for that long, on both sides of a split.** The
+    /// loser can then report `Yes` after the winner has decided. Only a ring that lacks quorum even
+    /// with the device's votes still waits 0.1 s.
     pub fn max_undecided(mut self, limit: impl Into<Option<Duration>>) -> Self {
         self.limits.undecided = limit.into();
+        self.limits.presumes_device_vote = self.limits.undecided.is_some();
+        self
+    }
+
+    /// Like [`max_undecided`](Self::max_undecided), but a ring that needs the quorum device's vote
+    /// is unknown, as by default.
+    #[doc(hidden)]
+    pub fn max_undecided_with_enough_votes(mut self, limit: Option<Duration>) -> Self {
+        self.limits.undecided = limit;
+        self.limits.presumes_device_vote = false;
         self
     }
 

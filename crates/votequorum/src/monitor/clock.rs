@@ -15,18 +15,26 @@ const START: Time = Duration::from_millis(1 << 33);
 #[derive(Debug)]
 pub(super) struct Clock {
     origin: Instant,
+    /// It ignores the clock of the reader's runtime, which a test may have paused or advanced.
+    is_real: bool,
     /// Rounded and never lowered, so that noise cannot turn the clock back and revive a verdict.
     suspended_ms: AtomicU64,
 }
 
 impl Clock {
     pub(super) fn new() -> Self {
-        Self { origin: Instant::now(), suspended_ms: AtomicU64::new(0) }
+        Self { origin: Instant::now(), is_real: false, suspended_ms: AtomicU64::new(0) }
+    }
+
+    /// Returns a clock that reads the same in every runtime.
+    pub(super) fn real() -> Self {
+        Self { origin: std::time::Instant::now().into(), is_real: true, ..Self::new() }
     }
 
     pub(super) fn now(&self) -> Time {
         // In this order, a stop between two reads cannot put the result in the future.
-        let elapsed = self.origin.elapsed();
+        let elapsed =
+            if self.is_real { self.origin.into_std().elapsed() } else { self.origin.elapsed() };
         let read = |id| Duration::try_from(clock_gettime(id)).unwrap_or_default();
         let ms = u64::try_from(suspended(read).as_millis()).unwrap_or(u64::MAX);
         let ms = self.suspended_ms.fetch_max(ms, Ordering::Relaxed).max(ms);

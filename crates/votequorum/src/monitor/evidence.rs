@@ -20,6 +20,8 @@ pub(super) struct Limits {
     pub(super) age: Option<Duration>,
     pub(super) silence: Option<Duration>,
     pub(super) undecided: Option<Duration>,
+    /// A ring that needs the quorum device's vote keeps the previous verdict while it waits.
+    pub(super) presumes_device_vote: bool,
     pub(super) allow_unknown_age: bool,
 }
 
@@ -42,7 +44,7 @@ impl Default for Timeouts {
 
 #[derive(Debug)]
 pub(super) struct Evidence {
-    limits: Limits,
+    pub(super) limits: Limits,
     pub(super) timeouts: Timeouts,
     /// The local node, as of the latest connection.
     pub(super) node_id: Option<NodeId>,
@@ -250,7 +252,7 @@ impl Evidence {
         connection.view = Arc::new(view);
     }
 
-    /// Drops the previous verdict early, because the undecided `ring` cannot become quorate.
+    /// Drops the previous verdict early, because the undecided `ring` lacks the votes for a quorum.
     pub(super) fn mark_quorum_unreachable(&mut self, ring: RingId) {
         if let Some(connection) =
             self.connection.as_mut().filter(|connection| connection.view.forming == Some(ring))

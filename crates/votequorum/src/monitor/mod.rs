@@ -1,5 +1,6 @@
 mod builder;
 mod clock;
+mod companion;
 mod evidence;
 mod source;
 mod task;
@@ -20,6 +21,7 @@ use self::source::{Shared, VerdictSource};
 use crate::{Builder, Error, NodeId, QuorumView};
 
 pub use self::builder::MonitorBuilder;
+pub use self::companion::{Companion, CompanionSlot};
 
 /// Monitors whether this partition is quorate: yes, no, or unknown with a reason.
 ///
@@ -63,7 +65,8 @@ pub use self::builder::MonitorBuilder;
 /// [heavy cpg traffic](MonitorBuilder#heavy-cpg-traffic).
 ///
 /// While a membership is undecided the previous verdict holds for a limited time, with
-/// [`forming`](crate::QuorumView::forming) set.
+/// [`forming`](crate::QuorumView::forming) set. If the new ring needs the vote of a quorum device, the
+/// verdict is [unknown until it has it](MonitorBuilder::max_undecided).
 ///
 /// # Clones and cost
 ///
@@ -252,6 +255,17 @@ impl Verdict {
         match self {
             Self::Yes(view) | Self::No(view) => Some(view),
             Self::Unknown(_) => None,
+        }
+    }
+
+    /// Returns whether a watch may report its own state, whose ring has the number `ring_seq`.
+    #[doc(hidden)]
+    pub fn backs(&self, ring_seq: u64, quorate: bool) -> bool {
+        match self {
+            Self::Yes(_) => true,
+            // corosync notifies its clients one after the other.
+            Self::No(view) => !quorate || ring_seq >= view.ring_id.seq,
+            Self::Unknown(_) => false,
         }
     }
 }

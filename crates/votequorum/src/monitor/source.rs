@@ -1,7 +1,7 @@
 //! What a monitor's task shares with its handles, and how they wait for it.
 
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
@@ -25,9 +25,27 @@ pub(super) struct Shared {
     /// The latest connection, which may be closed.
     subscription: Mutex<Option<Arc<Subscription>>>,
     ended: AtomicBool,
+    /// How many updates have made the verdict known or unknown, or have changed its ring. This also
+    /// reveals a verdict that has expired and was renewed.
+    revision: AtomicU64,
 }
 
 impl Shared {
+    pub(super) fn new(clock: Clock, limits: Limits) -> Arc<Self> {
+        Arc::new(Self {
+            clock,
+            changed: Arc::default(),
+            evidence: Mutex::new(Evidence::new(limits)),
+            subscription: Mutex::default(),
+            ended: AtomicBool::new(false),
+            revision: AtomicU64::new(0),
+        })
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::Acquire)
+    }
+
     pub(super) fn evidence(&self) -> MutexGuard<'_, Evidence> {
         self.evidence.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -52,6 +70,10 @@ impl Shared {
         change(&mut evidence, now);
         let (after, new_expiry) = evidence.verdict(now);
         drop(evidence);
+        let decided_ring = |verdict: &Verdict| verdict.known().map(|view| view.ring_id);
+        if decided_ring(&after) != decided_ring(&before) {
+            self.revision.fetch_add(1, Ordering::Release);
+        }
         if after != before || new_expiry < expiry || after.known().is_none() {
             self.changed.notify_waiters();
         }
@@ -69,6 +91,11 @@ impl Shared {
 
     pub(super) fn subscribed(&self, subscription: &Arc<Subscription>) {
         let _previous = self.subscription().replace(Arc::clone(subscription));
+    }
+
+    /// Releases the latest connection.
+    pub(super) fn unsubscribe(&self) {
+        let _previous = self.subscription().take();
     }
 
     pub(super) fn end(&self) {
@@ -103,15 +130,9 @@ pub(super) struct VerdictSource {
 
 impl VerdictSource {
     pub(super) fn spawn(client: Builder, limits: Limits) -> Self {
-        let shared = Arc::new(Shared {
-            clock: Clock::new(),
-            changed: Arc::default(),
-            evidence: Mutex::new(Evidence::new(limits)),
-            subscription: Mutex::default(),
-            ended: AtomicBool::new(false),
-        });
+        let shared = Shared::new(Clock::new(), limits);
         let mut task = JoinSet::new();
-        task.spawn(Task(Arc::clone(&shared)).run(client));
+        task.spawn(Task(Arc::clone(&shared)).run(client, None));
         Self { shared, task: Arc::new(task), changed: None, expiry: None }
     }
 

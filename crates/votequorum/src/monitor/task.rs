@@ -8,8 +8,10 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_core::Stream;
-use qbipc::engine::{Begin, Reader};
+use qbipc::engine::{self, Begin, Reader};
 use quorate_codec::qb::service::View;
+use quorate_codec::quorum::getquorate::GetQuorate;
+use quorate_codec::quorum::{self, Quorum};
 use quorate_codec::votequorum::{Event, NodelistNotification};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -19,7 +21,9 @@ use super::source::Shared;
 use super::token::Sample;
 use super::totem::{Reading, Totem};
 use crate::decided::{Decided, is_attainable};
-use crate::{Builder, Client, Error, QuorumState, QuorumView, TrackFlags, Votequorum, sibling};
+use crate::{
+    Builder, Client, Error, QuorumState, QuorumView, RingId, TrackFlags, Votequorum, sibling,
+};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
@@ -84,9 +88,13 @@ impl Drop for Task {
 }
 
 impl Task {
-    pub(super) async fn run(self, builder: Builder) {
+    /// Follows votequorum, or else the quorum service of `fallback` if the daemon has no votequorum.
+    pub(super) async fn run(self, builder: Builder, fallback: Option<engine::Builder<Quorum>>) {
         loop {
-            let Err(error) = Box::pin(follow(&self.0, &builder)).await;
+            let Err(mut error) = Box::pin(follow(&self.0, &builder)).await;
+            if let Some(quorum) = fallback.as_ref().filter(|_| sibling::is_absent(&error)) {
+                Err(error) = Box::pin(follow_answers(&self.0, &builder, quorum)).await;
+            }
             debug!(%error, "the quorum is unknown; reconnecting");
             self.0.update(|evidence, _| evidence.disconnected(error));
             sleep(RETRY_DELAY).await;
@@ -119,6 +127,46 @@ async fn follow(shared: &Shared, builder: &Builder) -> Result<Infallible, Error>
         ended = follower.ping() => ended,
         never = follower.sample(&mut totem) => match never {},
         never = follower.count_votes() => match never {},
+    }
+}
+
+/// Follows a daemon without votequorum. It has no votes that could be in doubt, so the verdict is yes
+/// for as long as its quorum service answers.
+async fn follow_answers(
+    shared: &Shared,
+    votequorum: &Builder,
+    quorum: &engine::Builder<Quorum>,
+) -> Result<Infallible, Error> {
+    let asked = shared.clock.now();
+    let client = quorum.connect().await?;
+    // A daemon that has accepted a client listens on all its sockets. This one may just have started.
+    let absent = match votequorum.connect().await {
+        Err(error) if sibling::is_absent(&error) => error,
+        Err(error) => return Err(error),
+        Ok(_) => return follow(shared, votequorum).await,
+    };
+    let view = QuorumView {
+        ring_id: RingId::default(),
+        members: Arc::default(),
+        nodes: Vec::new(),
+        device: None,
+        quorate: true,
+        forming: None,
+        missed_rings: 0,
+        info: None,
+    };
+    shared.update(|evidence, now| {
+        evidence.connected(view, asked, now);
+        evidence.unreadable(absent, true);
+    });
+    loop {
+        let interval = shared.evidence().poll_interval(shared.clock.now());
+        if let Ok(error) = timeout(interval, client.closed()).await {
+            return Err(error);
+        }
+        let asked = shared.clock.now();
+        client.with_timeout(PATIENCE).call(quorum::Request::GetQuorate(GetQuorate)).await?;
+        shared.update(|evidence, now| evidence.answered(asked, now));
     }
 }
 
@@ -195,15 +243,16 @@ impl Follower<'_> {
         }
     }
 
-    /// Ends a provisional yes if the new membership cannot be quorate, whatever the device votes.
+    /// Ends a provisional yes if the new membership lacks the votes for a quorum.
     async fn count_votes(&self) -> Infallible {
+        let client = &self.subscription.client;
+        let presumes_vote = self.shared.evidence().limits.presumes_device_vote;
         loop {
             self.forming.notified().await;
             sleep(DECISION_TIME).await;
             while self.shared.evidence().is_provisional() {
                 if let Some(latest) = self.subscription.latest_nodelist() {
-                    if let Ok(false) = is_attainable(&self.subscription.client, &latest.nodes).await
-                    {
+                    if let Ok(false) = is_attainable(client, &latest.nodes, presumes_vote).await {
                         self.shared
                             .update(|evidence, _| evidence.mark_quorum_unreachable(latest.ring_id));
                     }

@@ -17,25 +17,28 @@ use crate::{Client, Error, QuorumState};
 /// Created by [`Client::watch`]. [`now`](Self::now) is current however rarely it is called, and
 /// [`changed`](Self::changed) does its work in the caller's task.
 ///
-/// A watch reports what corosync announces, even if the daemon has lost the token and its state is
-/// stale. To decide whether to serve, use a [`Monitor`](crate::Monitor).
-///
 /// As a stream it yields the states of [`changed`](Self::changed). When the client closes, it
 /// yields the reason as an error, then `None`.
 ///
 /// Clones are independent: each one sees every change after the last state seen before cloning.
 ///
-/// # While a membership is undecided
+/// # When the state is unknown
 ///
-/// Until corosync has decided the quorum of a new membership, which can mean waiting for a quorum
-/// device, the state is that of the previous membership with
-/// [`forming`](crate::QuorumView::forming) set.
+/// The state is unknown whenever the verdict of a default [`Monitor`](crate::Monitor) is: corosync is
+/// down or hangs, it has lost the token, or a new ring needs the vote of a quorum device. Use a monitor
+/// to learn the reason, or to set the limits. If the daemon has no statistics, as corosync 2 or a fake
+/// without cmap, a watch trusts it for as long as it answers.
 ///
-/// votequorum gives a client that connects during this time the new members with the old quorum. In
-/// a cluster with a quorum device the watch therefore asks the quorum service, over a short second
-/// connection, which membership was decided last. With a custom service name `NAME` it connects to
-/// `NAME-quorum`, and skips the check if that does not exist. After a reconnection the state is
-/// unknown until a background task has repeated the check.
+/// While another membership is undecided, the state is that of the previous one, with
+/// [`forming`](crate::QuorumView::forming) set. A watch that starts during that time is unknown.
+///
+/// # Cost
+///
+/// The watches of a client share such a monitor, which has two connections and polls corosync twice a
+/// second. It has a thread of its own, so that it does not depend on the client's runtime. If that
+/// runtime's clock is paused, it is a task there instead.
+///
+/// # Examples
 ///
 /// ```
 /// use votequorum::{Client, QuorumState};
@@ -75,8 +78,7 @@ impl Watch {
     /// Returns the current state.
     ///
     /// It first receives pending notifications, which takes a few system calls at most, so the
-    /// state is current even if the runtime has not run for a while. In that case only this method
-    /// sends keep-alives, so detecting a stopped daemon takes up to three calls, one interval apart.
+    /// state is current even if the runtime has not run for a while.
     pub fn now(&self) -> QuorumState {
         self.inner.source().now()
     }

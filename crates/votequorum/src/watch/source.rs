@@ -2,7 +2,7 @@
 //! request returns.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
@@ -12,12 +12,9 @@ use quorate_codec::votequorum::{NodeInfo, StateView, TrackFlags, Votequorum};
 use quorate_support::watch::{Failure, Refetch, Source};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
-use tokio::task::JoinSet;
-use tokio::time::sleep;
 use tracing::debug;
 
-use crate::decided::Decided;
-use crate::{Client, Error, QuorumState};
+use crate::{Client, Companion, Error, QuorumState, Verdict};
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -27,69 +24,52 @@ const CAPACITY: usize = 64;
 /// A connection, and the number of notifications received on it.
 type Version = (Epoch, u64);
 
-/// A connection, and the last decided membership according to the quorum service.
-type Checked = (Epoch, Option<Decided>);
-
-type Fetched = (NodeInfo, Option<Decided>);
-
 #[derive(Clone, Debug)]
 pub(super) struct VoteSource {
     client: Client,
     reader: SharedReader,
     observer: Observer<Votequorum>,
+    companion: Arc<Companion>,
     info: Option<(Version, NodeInfo)>,
-    /// The result of checking a connection's initial snapshot.
-    checked: Option<Checked>,
-    checker: Checker,
-    fetch: Refetch<Version, Fetched, Error>,
+    fetch: Refetch<Version, NodeInfo, Error>,
 }
 
 impl VoteSource {
     pub(super) async fn subscribe(client: &Client) -> Result<Self, Error> {
-        let reader = subscribe(client).await?;
+        let reader = client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Now, CAPACITY).await?;
+        // Its events only announce that its view has changed.
+        let reader = SharedReader::new(reader.into_internal());
+        let companion = client.companion.get_or_start(&client.inner).await;
         Ok(Self {
             client: client.clone(),
-            reader: SharedReader::new(reader),
+            reader,
             observer: client.inner.observer(),
+            companion,
             info: None,
-            checked: None,
-            checker: Checker::default(),
             fetch: Refetch::new(RETRY_DELAY),
         })
     }
 
     pub(super) fn now(&self) -> QuorumState {
         self.observer.peek();
-        // Read the check's result first, so that the view is at least as new.
-        let background = self.checker.latest();
+        let verdict = self.companion.verdict();
         self.reader.lock().catch_up();
         let Some((version, view)) = self.view() else { return QuorumState::Unknown };
-        if !self.is_unchecked(version, &view) {
-            return self.state(version, &view);
-        }
-        if view.quorum().is_some_and(|quorum| quorum.device().is_some()) {
-            self.checker.start(&self.client, None);
-        }
-        let background = background.filter(|(epoch, _)| *epoch == version.0);
-        if background.is_none() && self.checker.is_started() {
-            return QuorumState::Unknown;
-        }
-        self.corrected(version, &view, background.as_ref())
+        self.state(&verdict, version, &view)
     }
 
     pub(super) async fn refresh(&mut self) -> Result<QuorumState, Error> {
         loop {
             let before = self.view();
-            let check =
-                before.as_ref().is_some_and(|(version, view)| self.is_unchecked(*version, view));
-            let fetched = fetch(self.client.clone(), check).await?;
+            let info = self.client.local_info().await?;
+            let verdict = self.companion.verdict();
             self.reader.lock().catch_up();
             match (before, self.view()) {
                 (None, None) => return Ok(QuorumState::Unknown),
                 (Some((before, _)), Some((version, view))) if before == version => {
                     self.fetch.cancel();
-                    self.store(version, check, fetched);
-                    return Ok(self.state(version, &view));
+                    self.info = Some((version, info));
+                    return Ok(self.state(&verdict, version, &view));
                 }
                 // The reply may predate a notification.
                 _ => {}
@@ -106,46 +86,18 @@ impl VoteSource {
         Some(((epoch, view.announcements()), view))
     }
 
-    /// Whether `view` may pair new members with the previous quorum.
-    fn is_unchecked(&self, (epoch, _): Version, view: &StateView) -> bool {
-        view.is_snapshot()
-            && self.checked.as_ref().is_none_or(|(checked_epoch, _)| *checked_epoch != epoch)
-    }
-
     fn info(&self, version: Version) -> Option<&NodeInfo> {
         self.info.as_ref().filter(|(fetched_at, _)| *fetched_at == version).map(|(_, info)| info)
     }
 
-    fn state(&self, version: Version, view: &StateView) -> QuorumState {
-        self.corrected(version, view, self.checked.as_ref())
-    }
-
-    fn corrected(
-        &self,
-        version: Version,
-        view: &StateView,
-        checked: Option<&Checked>,
-    ) -> QuorumState {
-        let mut state = QuorumState::of(view, self.info(version).cloned());
-        if let (QuorumState::Known(known), Some((epoch, Some(decided)))) = (&mut state, checked) {
-            if *epoch == version.0 && view.is_snapshot() {
-                decided.correct(known);
-            }
-        }
-        state
-    }
-
-    fn store(&mut self, version: Version, checked: bool, (info, decided): Fetched) {
-        let has_device = info.qdevice_name.is_some();
-        self.info = Some((version, info));
-        if checked {
-            self.checked = Some((version.0, decided));
-            // A decision made just before the check has been announced by now.
-            self.reader.lock().catch_up();
-        }
-        if has_device {
-            self.checker.start(&self.client, self.checked.as_ref());
-        }
+    fn state(&self, verdict: &Verdict, version: Version, view: &StateView) -> QuorumState {
+        let state = QuorumState::of(view, self.info(version).cloned());
+        let is_backed = state.known().zip(verdict.known()).is_some_and(|(own, decided)| {
+            // A connection's first state pairs the members of an undecided ring with the old quorum.
+            let is_premature = view.is_snapshot() && own.ring_id.seq > decided.ring_id.seq;
+            !is_premature && verdict.backs(own.ring_id.seq, own.quorate)
+        });
+        if is_backed { state } else { QuorumState::Unknown }
     }
 
     fn failed(&mut self, failure: &Failure<Error>) {
@@ -173,58 +125,43 @@ impl Source for VoteSource {
         self.observer.take(cx.waker());
         let fetch_waker = self.observer.waker();
         let fetch_cx = &mut Context::from_waker(&fetch_waker);
+        let verdict = self.companion.verdict();
+        if !verdict.is_quorate() {
+            // The cause may be waiting on this connection too.
+            self.reader.lock().catch_up();
+        }
         loop {
             if let Poll::Ready(error) = self.reader.poll_end(cx) {
                 return Poll::Ready(Err(error.unwrap_or_else(|| self.client.inner.close_error())));
             }
-            let Some((version, view)) = self.view() else {
+            let Some((version, view)) = self.view().filter(|_| verdict.known().is_some()) else {
                 self.fetch.cancel();
                 return Poll::Ready(Ok(QuorumState::Unknown));
             };
-            let check = self.is_unchecked(version, &view);
             let stale = self.info(version).is_none();
-            match self.fetch.poll(fetch_cx, version, stale, || fetch(self.client.clone(), check)) {
-                Poll::Ready(Ok(fetched)) => self.store(version, check, fetched),
+            let request = || {
+                let client = self.client.clone();
+                async move { client.local_info().await }
+            };
+            match self.fetch.poll(fetch_cx, version, stale, request) {
+                Poll::Ready(Ok(info)) => self.info = Some((version, info)),
                 Poll::Ready(Err(failure)) => self.failed(&failure),
                 Poll::Pending => {
-                    let state = self.state(version, &view);
+                    let state = self.state(&verdict, version, &view);
                     // A state waits for its `info`, unless it reports the loss of quorum.
                     let lost_quorum = last.is_quorate() && !state.is_quorate();
                     if self.fetch.is_in_flight() && !lost_quorum {
                         return Poll::Pending;
                     }
-                    return Poll::Ready(Ok(if check { QuorumState::Unknown } else { state }));
+                    return Poll::Ready(Ok(state));
                 }
             }
         }
     }
 
-    fn poll_current(&mut self, cx: &mut Context<'_>) -> Poll<QuorumState> {
-        self.observer.peek();
-        self.reader.lock().catch_up();
-        match self.view() {
-            None => Poll::Ready(QuorumState::Unknown),
-            Some((version, view)) if self.is_unchecked(version, &view) => {
-                self.poll_update(cx, &QuorumState::Unknown).map(Result::unwrap_or_default)
-            }
-            Some((version, view)) => Poll::Ready(self.state(version, &view)),
-        }
+    fn poll_current(&mut self, _: &mut Context<'_>) -> Poll<QuorumState> {
+        Poll::Ready(self.now())
     }
-}
-
-/// Returns a reader whose events only announce that its view has changed.
-async fn subscribe(client: &Client) -> Result<Reader<Votequorum>, Error> {
-    let reader = client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Now, CAPACITY).await?;
-    Ok(reader.into_internal())
-}
-
-async fn fetch(client: Client, check: bool) -> Result<Fetched, Error> {
-    let info = client.local_info().await?;
-    // Without a quorum device, corosync decides within one exchange of messages.
-    if !check || info.qdevice_name.is_none() {
-        return Ok((info, None));
-    }
-    Ok((info, check_once(client).await?))
 }
 
 /// One subscription that the clones of a watch share. An event wakes all of them, whichever one
@@ -280,75 +217,4 @@ impl Wake for WakeAll {
     fn wake(self: Arc<Self>) {
         self.0.notify_waiters();
     }
-}
-
-/// A background task that checks the first snapshot of each connection, for `Watch::now`. The
-/// clones of a watch share it, and start it once they see a quorum device.
-#[derive(Clone, Debug, Default)]
-struct Checker {
-    latest: Latest,
-    task: Arc<OnceLock<JoinSet<()>>>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Latest(Arc<Mutex<Option<Checked>>>);
-
-impl Latest {
-    fn lock(&self) -> MutexGuard<'_, Option<Checked>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Checker {
-    /// Starts the task unless it is running. `checked` saves it the first request.
-    fn start(&self, client: &Client, checked: Option<&Checked>) {
-        self.task.get_or_init(|| {
-            *self.latest.lock() = checked.cloned();
-            let mut task = JoinSet::new();
-            if let Some(runtime) = &client.runtime {
-                task.spawn_on(run_checker(client.clone(), self.latest.clone()), runtime);
-            }
-            task
-        });
-    }
-
-    fn is_started(&self) -> bool {
-        self.task.get().is_some()
-    }
-
-    fn latest(&self) -> Option<Checked> {
-        self.latest.lock().clone()
-    }
-}
-
-async fn run_checker(client: Client, latest: Latest) {
-    // Without a deadline, this fails only for reasons that also end the watch.
-    let Ok(mut reader) = subscribe(&client.with_timeout(None)).await else { return };
-    loop {
-        let checked = latest.lock().as_ref().map(|(epoch, _)| *epoch);
-        match client.inner.epoch() {
-            Some(epoch) if Some(epoch) != checked => {
-                match Box::pin(Decided::fetch(&client, true)).await {
-                    Ok(decided) => {
-                        *latest.lock() = Some((epoch, decided));
-                        client.inner.notify_observers();
-                    }
-                    Err(_) => sleep(RETRY_DELAY).await,
-                }
-            }
-            _ if matches!(reader.next().await, Some(Ok(_))) => {}
-            _ => return,
-        }
-    }
-}
-
-/// Checks once, on the client's runtime: the caller may be polled by another executor.
-async fn check_once(client: Client) -> Result<Option<Decided>, Error> {
-    let Some(runtime) = &client.runtime else {
-        return Box::pin(Decided::fetch(&client, true)).await;
-    };
-    let mut task = JoinSet::new();
-    let task_client = client.clone();
-    task.spawn_on(async move { Box::pin(Decided::fetch(&task_client, true)).await }, runtime);
-    task.join_next().await.and_then(Result::ok).unwrap_or_else(|| Err(client.inner.close_error()))
 }

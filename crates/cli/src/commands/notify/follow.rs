@@ -115,19 +115,20 @@ pub(super) struct Limits {
     max_silence: Option<Duration>,
     /// How long the previous state holds while the quorum of a new membership is undecided.
     ///
-    /// A short limit interrupts the partition that wins; a long one keeps the loser running. Defaults to
-    /// --max-silence if that is given, else to quorum.device.sync_timeout plus the token timeout.
-    /// A partition that lacks quorum even with the device's votes does not wait.
+    /// Defaults to --max-silence if that is given, else to quorum.device.sync_timeout plus the token
+    /// timeout. By default, a partition that needs the quorum device's vote is unknown until it has it.
+    /// With this option it keeps its state, also on the side that will lose.
     #[arg(long, value_name = "DURATION", value_parser = seconds::parse)]
     max_undecided: Option<Duration>,
 }
 
 impl Limits {
     fn apply(&self, monitor: MonitorBuilder) -> MonitorBuilder {
-        monitor
-            .max_age(self.max_age)
-            .max_silence(self.max_silence)
-            .max_undecided(self.max_undecided.or(self.max_silence))
+        let monitor = monitor.max_age(self.max_age).max_silence(self.max_silence);
+        match self.max_undecided {
+            Some(limit) => monitor.max_undecided(limit),
+            None => monitor.max_undecided_with_enough_votes(self.max_silence),
+        }
     }
 }
 

@@ -1,0 +1,188 @@
+//! The monitor that runs beside a client's watches, of this crate and of `corosync-quorum`.
+//!
+//! A watch takes its state from its client's connection, and reports it only while this monitor's
+//! verdict [backs](Verdict::backs) it.
+//!
+//! A watch also works while its client's runtime is idle or blocked, so the monitor has a thread of its
+//! own. A paused clock does not wait for other threads, so with one it is a task of that runtime.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::thread;
+use std::time::Duration;
+
+use qbipc::engine::{self, Observers, Service};
+use quorate_codec::quorum::Quorum;
+use quorate_support::timer::Timer;
+use tokio::runtime::{self, Handle};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{Instant, timeout};
+
+use super::Verdict;
+use super::clock::Clock;
+use super::evidence::{Evidence, Limits};
+use super::source::Shared;
+use super::task::Task;
+use crate::{Builder, ConnectOptions};
+
+/// How long a new watch waits for a verdict. An ordinary membership change takes less.
+const SETTLING_TIME: Duration = Duration::from_secs(1);
+
+/// The place of a [`Companion`] in a client. Clones share it.
+#[derive(Clone, Debug)]
+pub struct CompanionSlot(Arc<Mutex<Slot>>);
+
+#[derive(Debug)]
+struct Slot {
+    /// The runtime that drives the client.
+    runtime: Option<Handle>,
+    companion: Weak<Companion>,
+}
+
+/// A default monitor, which wakes a client's watches when its verdict changes. It ends when it is
+/// dropped, or when the client closes.
+#[derive(Debug)]
+pub struct Companion {
+    shared: Arc<Shared>,
+    dropped: Arc<Notify>,
+}
+
+impl CompanionSlot {
+    /// Returns an empty slot, for a client that the current runtime drives.
+    pub fn for_new_client() -> Self {
+        let slot = Slot { runtime: Handle::try_current().ok(), companion: Weak::new() };
+        Self(Arc::new(Mutex::new(slot)))
+    }
+
+    /// Returns the companion of `client`, which is started if necessary, once it has a verdict or has
+    /// had time for one.
+    pub async fn get_or_start<S: Service>(&self, client: &engine::Client<S>) -> Arc<Companion> {
+        let (companion, runtime) = {
+            let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let runtime = slot.runtime.clone().or_else(|| Handle::try_current().ok());
+            let running = slot.companion.upgrade();
+            let companion = running.unwrap_or_else(|| Companion::start(client, runtime.as_ref()));
+            slot.companion = Arc::downgrade(&companion);
+            (companion, runtime)
+        };
+        let shared = &companion.shared;
+        let is_known =
+            |evidence: &Evidence| evidence.verdict(shared.clock.now()).0.known().is_some();
+        let settled = async {
+            shared.wait_until(Evidence::is_attempted).await;
+            tokio::select! {
+                biased;
+                () = shared.wait_until(is_known) => {}
+                () = Timer::after_in(SETTLING_TIME, runtime.clone()) => {}
+            }
+        };
+        tokio::select! {
+            biased;
+            () = settled => {}
+            () = Timer::after_in(client.timeout().unwrap_or(Duration::MAX), runtime.clone()) => {}
+        }
+        companion
+    }
+}
+
+impl Companion {
+    /// Returns the current verdict. Read it before the watch's own state, so that that is no older.
+    pub fn verdict(&self) -> Verdict {
+        self.shared.verdict().0
+    }
+
+    fn start<S: Service>(client: &engine::Client<S>, runtime: Option<&Handle>) -> Arc<Self> {
+        let _entered = runtime.map(Handle::enter);
+        let is_paused = is_clock_paused();
+        let clock = if is_paused { Clock::new() } else { Clock::real() };
+        let shared = Shared::new(clock, Limits { allow_unknown_age: true, ..Limits::default() });
+        let dropped = Arc::new(Notify::new());
+        let job = Arc::new(Job {
+            task: Mutex::new(Some(Task(Arc::clone(&shared)))),
+            dropped: Arc::clone(&dropped),
+            options: client.connect_options(),
+            watches: client.observers(),
+        });
+        // The thread is started from the client's runtime, to inherit its network namespace.
+        if let Some(runtime) = runtime {
+            runtime.spawn(async move {
+                if is_paused || !Arc::clone(&job).start_thread().await {
+                    job.run().await;
+                }
+            });
+        }
+        Arc::new(Self { shared, dropped })
+    }
+}
+
+impl Drop for Companion {
+    fn drop(&mut self) {
+        self.dropped.notify_one();
+    }
+}
+
+/// The work of a companion, which its thread or else the client's runtime takes.
+struct Job<S: Service> {
+    task: Mutex<Option<Task>>,
+    dropped: Arc<Notify>,
+    options: ConnectOptions,
+    watches: Observers<S>,
+}
+
+impl<S: Service> Job<S> {
+    /// Returns whether there is a thread, which the process's limits can prevent.
+    async fn start_thread(self: Arc<Self>) -> bool {
+        let (started, has_started) = oneshot::channel();
+        let run = move || {
+            if let Ok(runtime) = runtime::Builder::new_current_thread().enable_all().build() {
+                let _ = started.send(());
+                runtime.block_on(self.run());
+            }
+        };
+        thread::Builder::new().name("quorum-watch".into()).spawn(run).is_ok()
+            && has_started.await.is_ok()
+    }
+
+    async fn run(&self) {
+        let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let Some(task) = task else { return };
+        let shared = Arc::clone(&task.0);
+        let votequorum = Builder::new().connect_options(self.options.clone()).spin(Duration::ZERO);
+        let quorum = engine::Builder::new().connect_options(self.options.clone());
+        // The quorum service also runs without a provider.
+        let fallback = (S::NAME == Quorum::NAME).then(|| quorum.spin(Duration::ZERO));
+        tokio::select! {
+            biased;
+            () = self.dropped.notified() => {}
+            () = self.watches.closed() => {}
+            () = task.run(votequorum, fallback) => {}
+            () = self.wake_watches(&shared) => {}
+        }
+        shared.unsubscribe();
+    }
+
+    /// Wakes the watches whenever the verdict changes or expires.
+    async fn wake_watches(&self, shared: &Shared) {
+        let mut last = (0, false);
+        loop {
+            let changed = shared.changed.notified();
+            let revision = shared.revision();
+            let (verdict, expiry) = shared.verdict();
+            let current = (revision, verdict.known().is_some());
+            if std::mem::replace(&mut last, current) != current {
+                self.watches.notify();
+            }
+            let left = expiry.map_or(Duration::MAX, |at| at.saturating_sub(shared.clock.now()));
+            let _ = timeout(left, changed).await;
+        }
+    }
+}
+
+/// Returns whether tokio's clock stands still while the real one advances.
+fn is_clock_paused() -> bool {
+    let before = Instant::now();
+    let real = std::time::Instant::now();
+    while real.elapsed().is_zero() {
+        std::hint::spin_loop();
+    }
+    Instant::now() == before
+}
