@@ -167,6 +167,15 @@ fn new_replicas_wait_for_a_deleted_node_without_votes() {
 
 #[test]
 #[ignore = "slow"]
+fn new_replicas_wait_for_a_node_behind_many_empty_sections() {
+    let behind_gap = "  node {\n  }\n".repeat(17) + &entry(3);
+    on_corosync(3, &[(&entry(3), &behind_gap)], async |bed| {
+        assert_only_copy_survives(bed, waits_for_node_3, restart_daemons).await;
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn one_side_of_a_pair_serves_after_a_refused_reload() {
     for transport in [KNET, UDPU] {
         assert_only_lower_node_serves(transport, |nodes| refuse(nodes, &[(&entry(1), "")]));
