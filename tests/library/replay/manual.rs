@@ -77,8 +77,33 @@ fn the_manual_has_no_other_writes_than_those_mutated_here() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn monitor_owes_no_write_to_a_service_that_it_does_not_use() {
-    let playback = shipped("incident.json");
+async fn program_that_never_uses_a_service_omits_its_writes() {
+    for lifetime in [1, 1000].map(Duration::from_secs) {
+        let playback = shipped("incident.json");
+        let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
+        let _monitor = corosync.start().await;
+        let error = playback.verify(sleep(lifetime)).await.unwrap_err();
+        assert!(matches!(error, ReplayError::Omitted { .. }), "{error}");
+        for part in ["hello to 2", "never used cpg", "Playback::without"] {
+            assert!(error.to_string().contains(part), "{error}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn program_that_never_asks_for_a_confd_omits_its_writes_unless_they_are_left_out() {
+    let verify = async |playback: Playback| {
+        let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
+        playback.verify(async { drop(corosync.start().await) }).await
+    };
+    let error = verify(shipped("read_only.json")).await.unwrap_err().to_string();
+    assert!(error.contains("never used ConfD daemon 1"), "{error}");
+    assert_eq!(verify(shipped("read_only.json").without_confd(1)).await.unwrap(), Some(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn monitor_owes_no_write_to_a_service_that_is_left_out() {
+    let playback = shipped("incident.json").without(ServiceName::Cpg);
     let corosync = Monitor::builder().service(playback.service()).server_uids([playback.uid()]);
     let program = async {
         let mut quorum = corosync.connect().await?;
