@@ -167,9 +167,12 @@ async fn listing_is_stale_only_after_a_change_under_its_prefix() {
 async fn nodes_are_complete_however_often_they_are_read() {
     let playback = released::replay("nodes");
     let program = async {
+        let client = cmap_client(playback.service()).await;
+        let recorded = client.nodes().await.unwrap();
         for _ in 0..3 {
-            released::nodes(playback.service()).await;
             sleep(SECOND / 5).await;
+            let (one, other) = tokio::join!(client.nodes(), client.nodes());
+            assert_eq!([&one.unwrap(), &other.unwrap()], [&recorded; 2]);
         }
     };
     assert_eq!(playback.verify(Box::pin(program)).await.unwrap(), Some(()));
@@ -240,6 +243,7 @@ fn monitor_that_is_kept_across_joins_replays_every_recording() {
         let mut monitor = confd_ha::Monitor::spawn(client.watch().await.unwrap());
         let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
         for _ in 0..2 {
+            client.reconnect().await.unwrap();
             client.be_secondary_joined("node2", primary.clone()).await.unwrap();
             client.be_none().await.unwrap();
             client.be_secondary_joined("node2", primary.clone()).await.unwrap();
@@ -248,13 +252,14 @@ fn monitor_that_is_kept_across_joins_replays_every_recording() {
             monitor.wait_for(has(HaState::Primary)).await.unwrap();
         }
     };
-    let record = async || {
+    let record = async |run: u32| {
         let recorded = Recorded::start().await;
+        recorded.fake.set_sync_delay(run % 3 * SECOND / 100);
         program(recorded.builder()).await;
         sleep(SECOND / 2).await;
         saved(recorded.proxy.finish())
     };
-    let recordings = (0..repetitions(100)).map(|_| record());
+    let recordings = (0..repetitions(100)).zip(0..).map(|(_, run)| record(run));
     for recording in run_on(&multi_thread(2), join_all(recordings)) {
         let verified = run_on(&paused(), async {
             let playback = Playback::start(recording).unwrap();

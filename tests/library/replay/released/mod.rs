@@ -46,7 +46,7 @@ async fn listing(service: &str) {
 }
 
 /// corosync had reloaded its configuration before.
-pub(super) async fn nodes(service: &str) {
+async fn nodes(service: &str) {
     assert_eq!(members(&cmap_client(service).await.nodes().await.unwrap()), [1, 2, 3]);
 }
 
