@@ -81,9 +81,13 @@ fn notify_is_unknown_while_the_partition_needs_the_vote_of_the_device() {
         notify
     });
     fake.crash(2).unwrap();
-    notifies.iter_mut().for_each(|notify| wait_for(notify, "unknown", "undecided"));
+    for notify in &mut notifies {
+        wait_for(notify, "unknown", "undecided");
+    }
     fake.text("qdevice poll D yes --timeout 1min");
-    notifies.iter_mut().for_each(|notify| wait_for(notify, "yes", "quorum"));
+    for notify in &mut notifies {
+        wait_for(notify, "yes", "quorum");
+    }
 }
 
 /// Five nodes and the device have six votes, of which four are needed.
