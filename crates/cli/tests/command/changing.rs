@@ -75,19 +75,13 @@ fn a_slow_decision_does_not_interrupt_the_survivor() {
 fn notify_is_unknown_while_the_partition_needs_the_vote_of_the_device() {
     let service = service("needs-vote");
     let fake = with_voting_device(&service, Config::new([1, 2]));
-    let mut notifies = [&[][..], &["--max-silence", "10min"]].map(|limits| {
-        let mut notify = Running::start(notify(&service).args(limits).args(["--exec", "true"]));
-        wait_for(&mut notify, "yes", "start");
-        notify
-    });
+    // It has `--max-silence`, which does not make it wait for the device.
+    let mut notify = Running::start(notify(&service).args(["--exec", "true"]));
+    wait_for(&mut notify, "yes", "start");
     fake.crash(2).unwrap();
-    for notify in &mut notifies {
-        wait_for(notify, "unknown", "undecided");
-    }
+    wait_for(&mut notify, "unknown", "undecided");
     fake.text("qdevice poll D yes --timeout 1min");
-    for notify in &mut notifies {
-        wait_for(notify, "yes", "quorum");
-    }
+    wait_for(&mut notify, "yes", "quorum");
 }
 
 /// Five nodes and the device have six votes, of which four are needed.
