@@ -48,7 +48,7 @@ class Workspace:
         self.keys: dict[str, tuple[str, int]] = {}
 
     def drop_warnings(self):
-        """Deprecating an item, or marking it `must_use`, is allowed."""
+        """Warnings break nothing. cargo-semver-checks would also judge a hidden item that is deprecated."""
         for crate in self.crates.values():
             for item in crate["index"].values():
                 item["deprecation"] = None
@@ -208,6 +208,7 @@ def main():
     parser.add_argument("directories", nargs=2, help="of the released and the current version")
     arguments = parser.parse_args()
     released, current = map(Workspace, arguments.directories)
+    released.drop_warnings()
     current.drop_warnings()
     paths = released.paths().keys()
     before, now = released.api(paths), current.api(paths)
