@@ -1,40 +1,12 @@
 //! Connections to the wrong socket.
 
-use qbipc::engine::{Error, ErrorKind};
+use qbipc::engine::ErrorKind;
 use quorate_fixtures::corosync::FakeCorosync;
-use quorate_fixtures::corosync::engine::{Config, ServiceName};
-use quorate_tests::testbed::THREE;
+use quorate_fixtures::corosync::engine::Config;
 use quorate_tests::text::assert_says;
 use tokio::io::AsyncWriteExt;
 use tokio::net::UnixListener;
 use votequorum::{Client, SocketNamespace};
-
-#[test]
-fn connecting_to_the_socket_of_another_service() {
-    THREE.on_fake(async |bed| {
-        let fake = bed.fake();
-        let first_call = async |client: ServiceName, socket: String| -> Result<(), Error> {
-            match client {
-                ServiceName::Cmap => {
-                    let client = bed.cmap(1).service(socket).connect().await?;
-                    client.get::<String>("totem.cluster_name").await.map(drop)
-                }
-                ServiceName::Cfg => {
-                    bed.cfg(1).service(socket).connect().await?.local_node().await.map(drop)
-                }
-                ServiceName::Cpg => {
-                    bed.cpg(1).service(socket).connect().await?.membership("g").await.map(drop)
-                }
-                _ => bed.quorum(1).service(socket).connect().await?.quorate().await.map(drop),
-            }
-        };
-        for client in [ServiceName::Cmap, ServiceName::Cfg, ServiceName::Cpg, ServiceName::Quorum] {
-            let error = first_call(client, fake.service().to_owned()).await.unwrap_err();
-            assert_says(&error, &["the socket of another service", "`name_of`"], &["broke"]);
-            first_call(client, fake.name_of(client)).await.unwrap();
-        }
-    });
-}
 
 #[tokio::test]
 async fn connecting_to_a_name_that_nothing_serves() {

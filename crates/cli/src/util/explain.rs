@@ -73,7 +73,6 @@ fn in_own_words(hint: &str) -> String {
     hint.replace("corosync-cfgtool -R", "quorate reload")
         .replace("with `Stats`", "with `quorate cmap get --stats`")
         .replace("with `Client`", "without --stats")
-        .replace(" (a fake's `name_of` returns each one's)", "")
         .replace(" (in a task of their own)", "")
 }
 

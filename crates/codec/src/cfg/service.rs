@@ -6,7 +6,7 @@ use super::local_get::LocalGet;
 use super::track::{TrackStart, TrackStop};
 use super::{Event, PendingQuestion, Received, Reply, Request, RequestId, SERVICE_NAME};
 use crate::DecodeError;
-use crate::qb::service::{Answer, Answered, Class, Epoch, OTHER_SERVICE, Open, Service};
+use crate::qb::service::{Answer, Answered, Class, Epoch, Open, Service};
 use crate::qb::{CsError, read_reply};
 
 /// corosync's cfg service. Its only subscription is to shutdown requests.
@@ -80,8 +80,6 @@ impl Service for Cfg {
                  config.reload_error_message in cmap (corosync 3.1.9 and later)"
             }
             (R::ReplyToShutdown, CsError::Access) => "no shutdown is pending",
-            // It has no parameter.
-            (R::LocalGet, CsError::InvalidParam) => OTHER_SERVICE,
             (_, CsError::TryAgain) => {
                 "possible causes: corosync is forming a ring or waiting for a quorum device, or its \
                  queue is full; try again"

@@ -164,11 +164,6 @@ pub trait Service: Sized + Send + 'static {
     }
 }
 
-/// The hint for an answer that makes no sense for the service that the client expects.
-#[doc(hidden)]
-pub const OTHER_SERVICE: &str = "possible causes: this is the socket of another service (a fake's \
-    `name_of` returns each one's), or the daemon's version is not supported";
-
 /// The sequence number of a client's connection, starting at 1.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Epoch(u64);

@@ -7,7 +7,7 @@ use super::trackstop::TrackStop;
 use super::{Event, Model, Reply, Request, SERVICE_NAME, StateView};
 use crate::DecodeError;
 use crate::corosync::TrackFlags;
-use crate::qb::service::{Answer, Answered, Class, OTHER_SERVICE, Open, Service, Snapshot};
+use crate::qb::service::{Answer, Answered, Class, Open, Service, Snapshot};
 use crate::qb::{CsError, read_reply};
 
 /// corosync's quorum service.
@@ -67,11 +67,6 @@ impl Service for Quorum {
 
     fn ping() -> Option<Request> {
         Some(Request::GetQuorate(GetQuorate))
-    }
-
-    fn remedy(request: &'static str, status: CsError) -> Option<&'static str> {
-        let has_no_parameter = matches!(request, "GETQUORATE" | "GETTYPE");
-        (has_no_parameter && status == CsError::InvalidParam).then_some(OTHER_SERVICE)
     }
 }
 

@@ -2,7 +2,6 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use quorate_codec::cpg::Bounds;
-use quorate_codec::qb::names::sibling_name;
 
 use super::round::Limits;
 use super::{Group, Replica, StateMachine};
@@ -45,7 +44,7 @@ impl Builder {
     pub fn cpg(mut self, cpg: crate::Builder) -> Self {
         self.cpg = match &self.options {
             Some(options) if !cpg.engine.selects_daemon_over(options) => {
-                cpg.connect_options(sibling(options, "cpg"))
+                cpg.connect_options(options.clone())
             }
             _ => cpg,
         };
@@ -57,7 +56,7 @@ impl Builder {
     pub fn quorum(mut self, quorum: corosync_quorum::Builder) -> Self {
         self.quorum = match &self.options {
             Some(options) if !quorum.selects_daemon_over(options) => {
-                quorum.connect_options(sibling(options, "quorum"))
+                quorum.connect_options(options.clone())
             }
             _ => quorum,
         };
@@ -66,15 +65,15 @@ impl Builder {
 
     /// Sets the options of all connections.
     ///
-    /// A service name in `options` selects the daemon: it can be that of its votequorum, cpg or quorum
-    /// service, and the others are named to match. So this call alone points a group at a fake corosync.
+    /// A service name in `options` selects the daemon: it can be that of any of its
+    /// services. So this call alone points a group at a fake corosync.
     ///
     /// The options also apply to builders passed to [`cpg`](Self::cpg) and [`quorum`](Self::quorum)
     /// later, except to one that selects a daemon itself: by namespace, shared-memory root or server
     /// uids, or by service name if `options` has one too.
     pub fn connect_options(mut self, options: ConnectOptions) -> Self {
-        self.cpg = self.cpg.connect_options(sibling(&options, "cpg"));
-        self.quorum = self.quorum.connect_options(sibling(&options, "quorum"));
+        self.cpg = self.cpg.connect_options(options.clone());
+        self.quorum = self.quorum.connect_options(options.clone());
         self.options = Some(options);
         self
     }
@@ -166,26 +165,6 @@ impl Default for Builder {
     }
 }
 
-/// Returns the options for another service of the daemon that `options` names, if it names one.
-pub(super) fn sibling(options: &ConnectOptions, service: &str) -> ConnectOptions {
-    match votequorum_name(options.service_name()) {
-        Some(votequorum) => options.clone().service(sibling_name(votequorum, service)),
-        None => options.clone(),
-    }
-}
-
-/// Returns the name of votequorum on the daemon whose cpg, quorum or votequorum service is `name`.
-///
-/// A group has two connections, so its options may name either of them instead of votequorum.
-fn votequorum_name(name: &str) -> Option<&str> {
-    let prefix = name.strip_suffix("-cpg").or_else(|| name.strip_suffix("-quorum"));
-    match prefix.unwrap_or(name) {
-        "" => None,
-        "cpg" | "quorum" => Some("votequorum"),
-        custom => Some(custom),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_fixtures::corosync::FakeCorosync;
@@ -196,26 +175,6 @@ mod tests {
     fn fake() -> FakeCorosync {
         let builder = FakeCorosync::builder(Config::new([1, 2]));
         builder.unique_name().services(ServiceName::ALL).start().unwrap()
-    }
-
-    #[test]
-    fn sibling_accepts_the_name_of_cpg_quorum_or_votequorum() {
-        let sibling_of = |name: &str, service| {
-            sibling(&ConnectOptions::new(name), service).service_name().to_owned()
-        };
-        for name in ["cpg", "quorum", "votequorum"] {
-            assert_eq!(sibling_of(name, "cmap"), "cmap");
-            assert_eq!(sibling_of(name, "votequorum"), "votequorum");
-        }
-        for name in ["fake-cpg", "fake-quorum", "fake"] {
-            assert_eq!(sibling_of(name, "cmap"), "fake-cmap");
-            assert_eq!(sibling_of(name, "votequorum"), "fake");
-        }
-    }
-
-    #[test]
-    fn sibling_leaves_an_unset_name_unset() {
-        assert_eq!(sibling(&ConnectOptions::default(), "cpg").service_name(), "");
     }
 
     #[tokio::test]

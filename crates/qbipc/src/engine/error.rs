@@ -2,7 +2,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_codec::qb::service::{OTHER_SERVICE, Service};
+use quorate_codec::qb::service::Service;
 use quorate_codec::qb::session::{ProtocolError, QueueLimit};
 use quorate_codec::qb::{CsError, errno};
 use tokio::runtime::TryCurrentError;
@@ -311,7 +311,7 @@ impl Error {
 
     /// Creates an error for a reply that does not match its request.
     pub fn unexpected_reply(request: &'static str) -> Self {
-        Self::new(Cause::UnexpectedReply, Some(Hint::new(OTHER_SERVICE)))
+        Self::new(Cause::UnexpectedReply, Some(Hint::new(OTHER_DAEMON)))
             .with_request(request)
             .with_may_have_executed(true)
     }
@@ -385,11 +385,15 @@ fn timeout_hint<S: Service>(request: &'static str, sent: bool) -> &'static str {
     }
 }
 
+/// The hint for an answer that makes no sense for the service that the client expects.
+const OTHER_DAEMON: &str =
+    "possible causes: another program has this socket, or the daemon's version is not supported";
+
 fn unexpected_data_hint(reason: &CloseReason) -> Option<Hint> {
     let CloseReason::Protocol(error) = reason else { return None };
-    // Another service answers every request too.
+    // Another daemon answers every request too.
     let is_missing = matches!(**error, ProtocolError::Missing { .. });
-    (!is_missing).then_some(Hint::new(OTHER_SERVICE))
+    (!is_missing).then_some(Hint::new(OTHER_DAEMON))
 }
 
 fn connect_kind(error: &ConnectError) -> ErrorKind {

@@ -19,7 +19,6 @@ use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::{Census, NodeConfig};
-use crate::view::builder::sibling;
 use crate::{ConnectOptions, Error, ErrorKind};
 
 /// How often a census is repeated after an error, or for a view that lacks nodes. corosync does not
@@ -182,7 +181,7 @@ impl Reader {
         let client = match &mut self.votequorum {
             Some(client) => client,
             unconnected => {
-                let options = sibling(&self.options, Votequorum::NAME);
+                let options = self.options.clone();
                 let builder = Client::<Votequorum>::builder().connect_options(options);
                 unconnected.insert(builder.connect().await?)
             }
@@ -197,7 +196,7 @@ impl Reader {
 impl Cmap {
     /// Returns `None` if the daemon does not offer cmap to this process.
     async fn connect(cpg: &ConnectOptions) -> Result<Option<Self>, Error> {
-        let builder = corosync_cmap::Client::builder().connect_options(sibling(cpg, "cmap"));
+        let builder = corosync_cmap::Client::builder().connect_options(cpg.clone());
         let client = match builder.connect().await {
             Ok(client) => client,
             Err(error) if is_not_offered(&error) => {

@@ -87,7 +87,8 @@ impl Drop for Port {
 
 /// Connects to the port that the service name selects.
 pub(crate) async fn connect(options: &ConnectOptions) -> Result<Connection, ConnectError> {
-    let attempt = UnderWay::at(options.service_name());
+    // A client of corosync appends the name of its service.
+    let attempt = UnderWay::at(options.service_name().trim_end_matches(|c: char| !c.is_numeric()));
     let attempt = poll_fn(|cx| attempt.poll(cx)).await;
     let address = options.service_name().to_owned();
     match attempt {
