@@ -130,6 +130,17 @@ async fn list_of_nodes_passes() {
     assert_passes("nodes", nodes).await;
 }
 
+/// This one was recorded with the fake. It has reads of the nodes' keys, and no listing.
+#[tokio::test(start_paused = true)]
+async fn list_of_configured_nodes_passes() {
+    assert_passes("configured_nodes", async |service| {
+        let nodes = cmap_client(service).await.configured_nodes().await.unwrap();
+        assert_eq!(members(&nodes), [1, 2, 3]);
+        assert_eq!(nodes.by_name("n2").unwrap().addresses[&0], "10.9.8.2");
+    })
+    .await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn watch_of_nodes_passes() {
     assert_passes("watch_nodes", watch_nodes).await;
