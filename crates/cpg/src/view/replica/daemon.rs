@@ -10,7 +10,6 @@ use std::time::Duration;
 use corosync_cmap::node_list::{NodeList, NodeListReader, Notifications, subscribe};
 use qbipc::ConnectError;
 use qbipc::engine::Client;
-use quorate_codec::qb::service::Service;
 use quorate_codec::votequorum::getinfo::GetInfo;
 use quorate_codec::votequorum::{NodeInfo, Reply, Request, Votequorum};
 use tokio::sync::{mpsc, watch};
