@@ -2,17 +2,13 @@
 //!
 //! The protocol does not authenticate the daemon, and any local user can take a free address.
 
-use std::fs::File;
 use std::io;
-use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use procfs::FromReadSI;
-use procfs::net::{TcpNetEntries, TcpNetEntry, TcpState};
+use quorate_support::tcp::{OtherEnd, other_end};
 use rustix::process::geteuid;
 use tokio::net::TcpStream;
-use tokio::task::spawn_blocking;
 
 use crate::builder::Options;
 use crate::error::Cause;
@@ -83,34 +79,7 @@ fn path_owners(path: &Path) -> io::Result<Vec<(PathBuf, u32)>> {
 
 /// Returns the users that have accepted a connection within this host, or that can accept it.
 async fn tcp_owners(stream: &TcpStream) -> io::Result<Vec<u32>> {
-    let client = canonical(stream.local_addr()?);
-    let server = canonical(stream.peer_addr()?);
-    // A listener on IPv6 can take IPv4 connections too.
-    for table in ["/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6"] {
-        let failed = |error: &dyn std::error::Error| io::Error::other(format!("{table}: {error}"));
-        // Opening selects this thread's network namespace. Reading is slow on a busy host.
-        let file = File::open(table).map_err(|error| failed(&error))?;
-        let read = spawn_blocking(|| TcpNetEntries::from_read(file, procfs::current_system_info()));
-        let TcpNetEntries(sockets) = read.await?.map_err(|error| failed(&error))?;
-        let is_other_end = |socket: &&TcpNetEntry| {
-            (canonical(socket.local_address), canonical(socket.remote_address)) == (server, client)
-        };
-        let Some(other_end) = sockets.iter().find(is_other_end) else { continue };
-        let listeners = sockets.iter().filter(|socket| {
-            let bound = canonical(socket.local_address);
-            let is_wildcard = bound.ip().is_unspecified() && bound.port() == server.port();
-            socket.state == TcpState::Listen && (bound == server || is_wildcard)
-        });
-        // Until it is accepted, a connection has no inode, and some kernels list it as root's.
-        let accepted = Some(other_end).filter(|socket| socket.inode != 0);
-        let owners: Vec<_> = listeners.chain(accepted).map(|socket| socket.uid).collect();
-        if !owners.is_empty() {
-            return Ok(owners);
-        }
-    }
-    Err(io::Error::other("no process of this host has the other end of the connection"))
-}
-
-fn canonical(address: SocketAddr) -> SocketAddr {
-    SocketAddr::new(address.ip().to_canonical(), address.port())
+    let OtherEnd { owner, listeners } =
+        other_end(stream.local_addr()?, stream.peer_addr()?).await?;
+    Ok(listeners.into_iter().chain(owner).collect())
 }

@@ -7,6 +7,9 @@
 
 pub mod duration;
 pub mod escape;
+#[cfg(feature = "tcp")]
+#[doc(hidden)]
+pub mod tcp;
 #[cfg(feature = "text")]
 #[doc(hidden)]
 pub mod text;
