@@ -5,6 +5,7 @@ mod confd;
 mod guard;
 mod i386;
 mod incident;
+mod long_messages;
 mod manual;
 mod of_c;
 mod payloads;

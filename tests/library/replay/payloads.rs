@@ -5,11 +5,13 @@ use std::time::Duration;
 use qbipc::ConnectOptions;
 use quorate::cpg::view::{self, StateMachine};
 use quorate::{cmap, cpg};
+use quorate_fixtures::corosync::FakeCorosync;
+use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::replay::{Playback, ReplayError};
 use tokio::time::sleep;
 
 use super::our_uid;
-use super::playback::{cmap_client, cpg_client, recording_of};
+use super::playback::{cmap_client, cpg_client, proxy_for, recording_of, saved};
 
 /// Compares what follows the first space.
 fn ignore_stamp(recorded: &[u8], live: &[u8]) -> bool {
@@ -169,4 +171,35 @@ async fn error_says_that_a_replica_cannot_be_replayed() {
     let error =
         playback.verify(Box::pin(program(playback.service()))).await.unwrap_err().to_string();
     assert!(error.contains("`Replica` cannot be replayed"), "{error}");
+}
+
+/// Confirms two equal messages at once, or `gap` apart. The second then follows a marker.
+async fn confirm_twice(service: &str, stall: impl FnOnce(), gap: Duration) -> [u64; 2] {
+    let (member, mut events) = cpg_client(service, 100).await.join("stamps").await.unwrap();
+    tokio::spawn(async move { while events.next().await.is_some() {} });
+    stall();
+    let later = async {
+        sleep(gap).await;
+        member.send_confirmed("inc").await
+    };
+    let (first, second) = tokio::join!(biased; member.send_confirmed("inc"), later);
+    [first.unwrap().position, second.unwrap().position]
+}
+
+#[tokio::test(start_paused = true)]
+async fn markers_of_the_send_window_may_be_added_or_left_out() {
+    let gaps = [Duration::from_millis(980), Duration::from_millis(1020)];
+    for recorded in gaps {
+        let config = Config::new([1, 2, 3]).token_timeout(Duration::from_secs(3));
+        let fake = FakeCorosync::builder(config).unique_name().services(ServiceName::ALL);
+        let fake = fake.start().unwrap();
+        let (proxy, name) = proxy_for(&fake).await;
+        assert_eq!(confirm_twice(&name, || fake.crash(3).unwrap(), recorded).await, [0, 1]);
+        let recording = saved(proxy.finish());
+        for live in gaps {
+            let playback = Playback::start(recording.clone()).unwrap();
+            let positions = playback.verify(confirm_twice(playback.service(), || {}, live)).await;
+            assert_eq!(positions.unwrap(), Some([0, 1]), "{recorded:?} {live:?}");
+        }
+    }
 }
