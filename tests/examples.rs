@@ -363,13 +363,11 @@ mod reconnecting_client {
     };
 
     quorate_tests::from_page! { "docs/library/quorum.md",
-        use std::time::Duration;
         use votequorum::{Client, Error, Reconnect};
 
         async fn connect() -> Result<Client, Error> {
             Client::builder()
                 .reconnect(Reconnect::new().including_first())
-                .keep_alive(Duration::from_secs(1))
                 .connect()
                 .await
         }
