@@ -432,3 +432,20 @@ fn watch_on_an_idle_runtime_tells_a_hang_from_a_backlog() {
         watches.each_ref().map(|(watch, ..)| has_role(HaState::Primary)(&watch.now()));
     assert_eq!(are_primary, [false, true]);
 }
+
+/// The runtime has noted the first heartbeat, and is blocked when the second arrives.
+#[test]
+fn heartbeat_that_arrives_while_the_runtime_is_blocked_counts_as_new() {
+    let background = quorate_tests::runtime::multi_thread(1);
+    let daemon = background.block_on(Daemon::start(FakeConfd::builder()));
+    quorate_tests::runtime::current_thread().block_on(async {
+        let client = daemon.client().await;
+        client.be_primary("node1").await.unwrap();
+        let events = client.events().heartbeat(SECOND).heartbeat_grace(SECOND);
+        let mut watch = Watch::new(events.subscribe().await.unwrap()).ask(&client);
+        watch.refresh().await.unwrap();
+        sleep(SECOND * 5 / 4).await;
+        std::thread::sleep(2 * SECOND);
+        assert!(has_role(HaState::Primary)(&watch.now()));
+    });
+}

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use quorate_codec::confd_ha::session::EventSession;
+use rustix::io::ioctl_fionread;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::runtime::Handle;
@@ -42,6 +43,8 @@ struct Unread {
     /// The first arrival, or the first after the last silence.
     resumed: Instant,
     latest: Instant,
+    /// How many bytes these times are about.
+    len: u64,
 }
 
 impl Arrivals {
@@ -67,6 +70,11 @@ impl Arrivals {
 
     /// Notes whether the unread data were seen late. Call this before each read.
     pub(super) fn begin(&mut self, session: &mut EventSession) {
+        // The task may not have run since the last arrival.
+        let noted = self.shared.unread().map(|unread| unread.len);
+        if noted.is_some_and(|len| len < self.shared.queued()) {
+            self.shared.note_arrival();
+        }
         let resumed = self.shared.unread().map_or_else(Instant::now, |unread| unread.resumed);
         if let Some(silent_for) = session.silence(resumed.into_std()) {
             self.covered.get_or_insert(resumed - silent_for);
@@ -86,11 +94,10 @@ impl Arrivals {
     /// When the last data arrived. Call this after each read.
     pub(super) fn latest(&self) -> Instant {
         let mut unread = self.shared.unread();
-        let Some(Unread { latest, .. }) = *unread else { return Instant::now() };
-        if !is_readable(self.shared.socket.as_fd()) {
-            *unread = None;
-        }
-        latest
+        let Some(noted) = *unread else { return Instant::now() };
+        let len = self.shared.queued();
+        *unread = (len > 0).then_some(Unread { len, ..noted });
+        noted.latest
     }
 }
 
@@ -102,15 +109,25 @@ impl Shared {
                 break;
             }
             event.clear_ready();
-            let mut unread = self.unread();
-            if is_readable(self.socket.as_fd()) {
-                let latest = Instant::now();
-                let unbroken = unread.filter(|unread| latest - unread.latest < self.longest_pause);
-                let resumed = unbroken.map_or(latest, |unread| unread.resumed);
-                *unread = Some(Unread { resumed, latest });
-            }
+            self.note_arrival();
         }
         Poll::Ready(())
+    }
+
+    fn note_arrival(&self) {
+        let mut unread = self.unread();
+        let len = self.queued();
+        if len > 0 {
+            let latest = Instant::now();
+            let unbroken = unread.filter(|unread| latest - unread.latest < self.longest_pause);
+            let resumed = unbroken.map_or(latest, |unread| unread.resumed);
+            *unread = Some(Unread { resumed, latest, len });
+        }
+    }
+
+    /// The number of unread bytes.
+    fn queued(&self) -> u64 {
+        ioctl_fionread(&self.socket).unwrap_or(0)
     }
 
     fn unread(&self) -> MutexGuard<'_, Option<Unread>> {
