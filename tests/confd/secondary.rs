@@ -153,7 +153,14 @@ async fn success_of_an_earlier_join_is_not_taken_for_this_ones() {
             // The earlier join ends before the daemon gets to this one.
             daemon.react(OrderNumber::BeSecondary, Reaction::Delay(LONG));
             let joined = client.be_secondary_joined("node1", primary.clone()).await;
-            if primary == absent() {
+            if !is_same_client && primary != node0() {
+                // A new client cannot tell this from its own success, and a later loss of the role.
+                let error = joined.unwrap_err();
+                assert_eq!(
+                    (error.kind(), error.may_have_executed()),
+                    (ErrorKind::Unconfirmed, true)
+                );
+            } else if primary == absent() {
                 assert_eq!(joined.unwrap_err().status(), Some(ErrorCode::HaConnect));
                 assert_eq!(daemon.status().state, HaState::None);
             } else {
@@ -212,6 +219,27 @@ async fn join_is_not_repeated_after_the_node_has_stepped_down() {
         sleep(2 * LONG).await;
         assert_eq!(daemon.status().state, HaState::None, "after {half_seconds} half seconds");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn successful_join_is_not_repeated_when_its_role_has_ended() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder().peer(node0())).await;
+    // As if the primary had dropped this node right after its copy.
+    daemon.report(Some(Status::new(HaState::None, Vec::new())));
+    let error = daemon.client().await.be_secondary_joined("node1", node0()).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unconfirmed);
+    assert_eq!(daemon.orders().len(), 2, "a join and a status");
+}
+
+#[tokio::test(start_paused = true)]
+async fn retried_join_succeeds_although_the_client_is_evicted_during_the_copy() {
+    let (daemon, client) = copying().await;
+    let (joined, _successor) = tokio::join!(client.be_secondary_joined("node1", node0()), async {
+        daemon.wait_for_orders(2).await;
+        daemon.client().await
+    });
+    joined.unwrap();
+    assert_eq!(daemon.status().state, HaState::Secondary);
 }
 
 #[tokio::test(start_paused = true)]

@@ -402,9 +402,10 @@ impl Client {
     /// the join, which fails with `HA_ABORT`.
     ///
     /// The event does not name its join. If it may be that of an earlier one, as after a cancelled call
-    /// or on a new client, this method queries the status. If that does not settle it, the join is sent
-    /// once more, unless another command has set the role since. A refusal has
-    /// [`Error::may_have_executed`] set if an equal join may still go ahead, or if it is `HA_ABORT`.
+    /// or on a new client, this method queries the status. If that does not settle an abort, or the result
+    /// of this client's different join, the join is sent once more, unless another command has set the role
+    /// since. A refusal has [`Error::may_have_executed`] set if an equal join may still go ahead, or if it
+    /// is `HA_ABORT`.
     ///
     /// # Errors
     ///

@@ -2,6 +2,8 @@
 //!
 //! The event does not name its join. Where it may be that of an earlier one, a status settles it, or
 //! else a repetition: once the daemon has answered the status, this join has replaced all others.
+//!
+//! A success is repeated only if this client had another join in flight: the primary may have dropped the node.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -30,11 +32,12 @@ impl Join<'_> {
         let result = self.attempt(events, false).await?;
         let received = Stamp::now();
         let is_alone = history().join_results_after(cursor) <= 1;
+        let may_follow_other_join = !is_alone && history().has_moved_after(cursor);
         let may_follow_other_controller = !history().was_idle_at(cursor);
         let is_doubtful = match result {
             Ok(()) | Err(ErrorCode::HaAbort) => !is_alone || may_follow_other_controller,
             // The refusal of an equal join is as good as this one's.
-            Err(_) => !is_alone && history().has_moved_after(cursor),
+            Err(_) => may_follow_other_join,
         };
         if !is_doubtful {
             if !is_alone || result == Err(ErrorCode::HaAbort) {
@@ -47,9 +50,14 @@ impl Join<'_> {
 
         match (self.client.status().await, result) {
             (Ok(status), Ok(())) if self.is_shown_by(&status) => Ok(()),
+            (Ok(_), Ok(())) if !may_follow_other_join => Err(self.unconfirmed(result)),
             (Ok(_), _) => self.repeat(result).await,
-            // An eviction does not stop the join, and this client has sent no other.
-            (Err(error), Ok(())) if is_alone && error.kind() == ErrorKind::Evicted => Ok(()),
+            // An eviction does not stop the join, and this client has sent no different one.
+            (Err(error), Ok(()))
+                if !may_follow_other_join && error.kind() == ErrorKind::Evicted =>
+            {
+                Ok(())
+            }
             (Err(error), Ok(())) => Err(error.ambiguous()),
             (Err(_), Err(_)) => Err(self.unconfirmed(result)),
         }
