@@ -1,6 +1,7 @@
 //! Flow control that the client applies to itself.
 
 use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Instant;
 
 use crate::qb::service::Service;
@@ -9,7 +10,7 @@ use crate::qb::service::Service;
 /// one connection. A request that is held back keeps its place and its deadline.
 ///
 /// The methods run with the client locked, so they must not call user code, nor wake a task.
-pub trait Gate<S: Service>: Debug + Send {
+pub trait Gate<S: Service>: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Returns whether a gated request may be sent now.
     fn admits(&self, request: &S::Request) -> bool;
 
