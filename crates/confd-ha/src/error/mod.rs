@@ -52,9 +52,6 @@ pub enum ErrorKind {
     Unavailable,
     /// The daemon rejected the client, or this user lacks permission on its socket.
     AccessDenied,
-    /// The listener, or the path to it, belongs to a user that is not
-    /// [trusted](crate::Builder::server_uids). Nothing was sent.
-    Untrusted,
     /// The daemon uses a different protocol version.
     BadVersion,
     /// The daemon's data model requires larger sizes in the handshake.
@@ -83,6 +80,9 @@ pub enum ErrorKind {
     /// The daemon reported a successful [join](crate::Client::be_secondary_joined), but its status
     /// does not show this one.
     Unconfirmed,
+    /// The listener, or the path to it, belongs to a user that is not
+    /// [trusted](crate::Builder::server_uids). Nothing was sent.
+    Untrusted,
 }
 
 impl Error {
