@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use quorate_support::tcp::{OtherEnd, other_end};
+use quorate_support::tcp::other_end;
 use rustix::process::geteuid;
 use tokio::net::TcpStream;
 
@@ -79,7 +79,6 @@ fn path_owners(path: &Path) -> io::Result<Vec<(PathBuf, u32)>> {
 
 /// Returns the users that have accepted a connection within this host, or that can accept it.
 async fn tcp_owners(stream: &TcpStream) -> io::Result<Vec<u32>> {
-    let OtherEnd { owner, listeners } =
-        other_end(stream.local_addr()?, stream.peer_addr()?).await?;
-    Ok(listeners.into_iter().chain(owner).collect())
+    let server = other_end(stream.local_addr()?, stream.peer_addr()?).await?;
+    Ok(server.listeners.into_iter().chain(server.owner).collect())
 }

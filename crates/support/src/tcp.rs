@@ -18,6 +18,7 @@ const ATTEMPTS: usize = 3;
 
 /// The user ids at the other end of a connection. There is at least one.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct OtherEnd {
     /// The owner of the socket, unless it is closed or has not been accepted yet.
     pub owner: Option<u32>,
