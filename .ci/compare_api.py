@@ -216,9 +216,9 @@ def main():
         sys.exit(f"only {len(before)} released items were found")
     differing = [name for name in before if before[name] != now.get(name)]
     patterns = read_patterns(arguments.intended)
-    if unused := [pattern for pattern in patterns if not matching(differing, pattern)]:
-        sys.exit(f"{arguments.intended} lists what has not changed: {', '.join(unused)}")
-    intended = [name for pattern in patterns for name in matching(differing, pattern)]
+    if unused := [pattern for pattern in patterns if not matching(before, pattern)]:
+        sys.exit(f"{arguments.intended} lists what the release did not have: {', '.join(unused)}")
+    intended = [name for pattern in patterns for name in matching(before, pattern)]
     broken = [name for name in differing if name not in intended]
     for name in broken:
         print(f"changed: {name}\n  was {before[name]}\n  is  {now[name]}" if name in now else f"removed: {name}")
