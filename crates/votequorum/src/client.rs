@@ -335,8 +335,12 @@ impl Client {
     /// See [`Client`].
     pub async fn set_qdevice_votes(&self, votes: u32) -> Result<(), Error> {
         // Whatever becomes of these reads, the change has not been sent.
-        let is_phantom = self.adds_votes_without_a_device(votes).await;
-        if is_phantom.map_err(|error| error.with_may_have_executed(false))? {
+        let is_phantom = match self.adds_votes_without_a_device(votes).await {
+            // corosync supports both reads. A stand-in, such as a replay, may not.
+            Err(error) if error.status() == Some(CsError::NotSupported) => false,
+            checked => checked.map_err(|error| error.with_may_have_executed(false))?,
+        };
+        if is_phantom {
             return Err(Error::invalid_input(
                 "no quorum device is configured or registered, so nothing would cast these votes; \
                  add `quorum.device` to corosync.conf and reload it, or register a device first",

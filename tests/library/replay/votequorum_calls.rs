@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use quorate_codec::corosync::NodeId;
 use quorate_codec::qb::CsError;
-use quorate_codec::votequorum::{Event as Wire, NodeInfo, Reply, Request, Response, Votequorum};
+use quorate_codec::votequorum::{Event as Wire, NodeInfo, Reply, Request, Response};
 use quorate_fixtures::captures::corosync::{self, Capture, Channel};
 use quorate_fixtures::captures::{Direction, Recording};
 use quorate_fixtures::corosync::engine::ServiceName;
@@ -15,7 +15,7 @@ use quorate_fixtures::replay::{CorosyncReplay, Playback};
 use tokio::time::{Instant, sleep_until};
 use votequorum::{Client, Error, Event, Track};
 
-use super::{our_uid, service_name};
+use super::{connect, service_name};
 
 /// The captures that no public client can produce.
 const NOT_OF_A_CLIENT: [(&str, &str); 10] = [
@@ -42,8 +42,6 @@ const OF_C: [&str; 4] =
 /// order, which only the timed replay allows.
 const PIPELINED: [&str; 2] = ["cluster-shm-actor-n1-qdevice", "cluster-socket-actor-n1-qdevice"];
 
-type Engine = qbipc::engine::Client<Votequorum>;
-
 type Outcome = Result<Option<NodeInfo>, CsError>;
 
 fn of_clients() -> Vec<Capture> {
@@ -53,8 +51,7 @@ fn of_clients() -> Vec<Capture> {
     corosync::all().unwrap().into_iter().filter(|capture| !is_listed(capture)).collect()
 }
 
-async fn call(engine: &Engine, request: Request) -> Outcome {
-    let client = Client::from(engine.clone());
+async fn call(client: &Client, request: Request) -> Outcome {
     let done = |result: Result<(), Error>| result.map(|()| None);
     let result = match request {
         Request::GetInfo(get) => match get.node {
@@ -62,9 +59,8 @@ async fn call(engine: &Engine, request: Request) -> Outcome {
             None => client.local_info().await.map(Some),
         },
         Request::SetExpected(set) => done(client.set_expected(set.expected_votes).await),
-        // `set_qdevice_votes` first checks that there is a device, which C did not.
         Request::SetVotes(set) if set.node == NodeId::QDEVICE => {
-            done(engine.send(Request::SetVotes(set)).await)
+            done(client.set_qdevice_votes(set.votes).await)
         }
         Request::SetVotes(set) => done(client.set_votes(set.node, set.votes).await),
         Request::QdeviceRegister(device) => {
@@ -96,7 +92,7 @@ fn recorded_outcome(response: &[u8]) -> Outcome {
 }
 
 /// Makes the calls that were in flight together, and compares the outcomes in any order.
-async fn check_calls(mut calls: Vec<(Engine, Request)>, mut expected: Vec<Outcome>, place: &str) {
+async fn check_calls(mut calls: Vec<(Client, Request)>, mut expected: Vec<Outcome>, place: &str) {
     // The client sends nothing else while a registration is in flight, so that goes last.
     calls.sort_by_key(|(_, request)| matches!(request, Request::QdeviceRegister(_)));
     let calls = calls.into_iter().map(async |(client, request)| call(&client, request).await);
@@ -120,8 +116,7 @@ async fn act(capture: &Capture, service: &str) {
         let at = Duration::from_secs_f64(recorded.at - capture.messages[0].at);
         match (recorded.channel, recorded.dir) {
             (Channel::Setup, Direction::ClientToServer) => {
-                let builder = Engine::builder().service(service).server_uids(our_uid());
-                clients.insert(connection, builder.connect().await.unwrap());
+                clients.insert(connection, connect(service).await);
             }
             (Channel::Setup, _) if recorded.bytes.is_empty() => {
                 let end = track.as_mut().unwrap().next().await.unwrap();
@@ -129,14 +124,13 @@ async fn act(capture: &Capture, service: &str) {
             }
             (Channel::Request, _) => {
                 sleep_until(start + at).await;
-                let engine = clients[&connection].clone();
-                let client = Client::from(engine.clone());
+                let client = clients[&connection].clone();
                 match Request::decode(&recorded.bytes).unwrap() {
                     Request::TrackStart(asked) => {
                         track = Some(client.track(asked.flags, asked.context).await.expect(&place));
                     }
                     Request::TrackStop(_) => track.take().unwrap().stop().await.expect(&place),
-                    request => calls.push((engine, request)),
+                    request => calls.push((client, request)),
                 }
             }
             (Channel::Response, _) if !calls.is_empty() => {

@@ -3,6 +3,8 @@
 //! Each holds the program of its name, on node 1 of three real nodes or with the fake ConfD. The node is
 //! cut off, returns, and then hangs. Never record them again.
 
+mod checks;
+
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
