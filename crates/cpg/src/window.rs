@@ -2,11 +2,11 @@
 //!
 //! Messages have no id on the wire, and an overloaded daemon drops unfragmented ones silently. So the
 //! echoes are a subsequence of what was sent. An echo is matched with the oldest message in flight that
-//! looks the same, and the messages before that one are given up. The match is never too late, but it is
+//! looks the same, and the messages before that one count as dropped. The match is never too late, but it is
 //! too early if the daemon has dropped a *twin*: an earlier message that looks the same.
 //!
 //! A match is *exact* if the message has no later twin in flight, or is a fragment that the daemon has
-//! accepted, which it never drops. That proves all matches since a message was last given up.
+//! accepted, which it never drops. That proves all matches since the last such drop.
 //!
 //! If no exact match comes by itself, a *marker* forces one. It is the first fragment of an empty message
 //! that never ends, which receivers ignore.
@@ -122,7 +122,7 @@ impl SendWindow {
         let found = self.in_flight.iter().position(|sent| sent.fingerprint == fingerprint);
         let Some(index) = found else { return };
         if index > 0 {
-            self.give_up(index);
+            self.discard(index);
         }
         let Some(sent) = self.in_flight.pop_front() else { return };
         self.bytes -= sent.cost;
@@ -144,10 +144,10 @@ impl SendWindow {
         }
     }
 
-    /// Gives up the oldest messages. Unless all are fragments, which the daemon never drops, the unproven
+    /// Counts the oldest messages as dropped. Unless all are fragments, which the daemon never drops, the unproven
     /// messages may be those that were really dropped.
     #[cold]
-    fn give_up(&mut self, count: usize) {
+    fn discard(&mut self, count: usize) {
         if self.in_flight.iter().take(count).any(|sent| sent.kind == Kind::Unfragmented) {
             self.decide(false);
         }

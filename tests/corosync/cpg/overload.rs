@@ -7,12 +7,15 @@ use bytes::Bytes;
 use corosync_cpg::{Builder, ErrorKind};
 use futures::StreamExt;
 use futures::future::join_all;
+use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::live::Signal;
 use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::overload::{
     drain_send_queue, dropped_messages, exact_fill, fill_send_queue, stall_ring, start_cluster,
 };
+use quorate_tests::testbed::{Setup, THREE};
 use tokio::time::timeout;
+use votequorum::{Monitor, Verdict};
 
 use crate::cpg::support::{client, next_message, start_c_member};
 
@@ -129,6 +132,37 @@ fn a_member_on_a_stalled_ring_causes_no_flow_control() {
         votequorum.local_info().await.unwrap();
         assert_eq!(flow_control_changes(node), before);
         peer.signal(Signal::CONT);
+    });
+}
+
+/// A busy host can delay the new ring beyond a monitor's limits, so CI runs the test above instead.
+#[test]
+#[ignore = "nightly"]
+fn nightly_monitors_beside_fast_senders_stay_quorate_when_a_node_is_cut_off() {
+    Setup { token: Duration::from_secs(3), ..THREE }.on_live(async |bed| {
+        for node in 1..=3 {
+            let builder = bed.cpg(node);
+            bed.spawn(node, async move {
+                let (member, events) = builder.connect().await.unwrap().join("g").await.unwrap();
+                tokio::spawn(events.count());
+                let payload = Bytes::from(vec![0; 1_000_000]);
+                while member.send(payload.clone()).await.is_ok() {}
+            });
+        }
+        let mut monitors = Vec::new();
+        for node in [1, 2] {
+            let builder = Monitor::builder().connect_options(bed.options(node, ServiceName::Cpg));
+            let connect = async move { builder.connect().await.unwrap() };
+            let mut monitor = bed.spawn(node, connect).await.unwrap();
+            monitor.wait_for(Verdict::is_quorate).await.unwrap();
+            monitors.push(monitor);
+        }
+        bed.isolate(3);
+        let is_over = |now: &Verdict| now.known().is_none_or(|view| view.members.len() == 2);
+        for verdict in join_all(monitors.iter_mut().map(|monitor| monitor.wait_for(is_over))).await
+        {
+            assert!(verdict.as_ref().unwrap().is_quorate(), "{verdict:?}");
+        }
     });
 }
 

@@ -117,7 +117,7 @@ impl Model {
         self.view = None;
     }
 
-    /// There is no HA socket to ask for a status over. A view that is in doubt is given up.
+    /// There is no HA socket to ask for a status over. A view that is in doubt is discarded.
     pub(super) fn status_unavailable(&mut self) {
         if std::mem::take(&mut self.doubted) {
             self.forget();
