@@ -4,6 +4,7 @@
 mod votequorum {
     mod calls;
     mod device_settings;
+    mod device_votes;
     mod device_voting;
     mod display;
     mod extra_info;
@@ -21,6 +22,7 @@ mod votequorum {
     mod tracking;
     mod undecided;
     mod waiting;
+    mod watch_evidence;
     mod watch_requests;
     mod watching;
 }
