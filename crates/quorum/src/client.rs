@@ -159,7 +159,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// Fails if the state does not arrive before the timeout, or the client is closed.
+    /// Fails if the state does not arrive before the timeout, the client is closed, or the watch's
+    /// monitor is not allowed to connect, as after the process has dropped its privileges.
     ///
     /// # Cancel safety
     ///

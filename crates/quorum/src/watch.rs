@@ -61,7 +61,7 @@ impl Watch {
         let topic = TrackFlags::CHANGES;
         let reader = client.inner.subscribe_with(topic, Begin::Now, CAPACITY).await?;
         let reader = reader.into_internal();
-        let companion = client.companion.get_or_start(&client.inner).await;
+        let companion = client.companion.get_or_start(&client.inner).await?;
         let observer = client.inner.observer();
         let source = QuorumSource { client: client.clone(), reader, observer, companion };
         let initial = source.current();

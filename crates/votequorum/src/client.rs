@@ -223,7 +223,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// Fails on timeout, or if the client is closed.
+    /// Fails on timeout, if the client is closed, or if [its monitor](Watch#cost) is not allowed to
+    /// connect, as after the process has dropped its privileges.
     ///
     /// # Cancel safety
     ///

@@ -44,6 +44,20 @@ fn another_user_is_denied_access_unless_uidgid_lists_it() {
     });
 }
 
+#[test]
+fn watch_fails_instead_of_staying_unknown_once_privileges_are_dropped() {
+    over_each_transport(|transport| {
+        let node = Node::start(&Config::single(transport));
+        node.with_options(async |options| {
+            let votes = connect(options).await;
+            let quorum = corosync_quorum::Client::connect().await.unwrap();
+            become_nobody();
+            assert_eq!(votes.watch().await.unwrap_err().kind(), ErrorKind::AccessDenied);
+            assert_eq!(quorum.watch().await.unwrap_err().kind(), ErrorKind::AccessDenied);
+        });
+    });
+}
+
 /// The kernel reports the real user to corosync, which gives its files to that one.
 #[test]
 fn access_follows_the_real_uid() {

@@ -5,7 +5,7 @@ use tracing::warn;
 
 use super::Monitor;
 use super::evidence::{Evidence, Limits};
-use crate::{Builder, Client, ConnectOptions, Error, ErrorKind};
+use crate::{Builder, Client, ConnectOptions, Error};
 
 /// Configures a [`Monitor`]. Created by [`Monitor::builder`].
 ///
@@ -156,22 +156,16 @@ impl MonitorBuilder {
     ///
     /// Panics outside of a tokio runtime.
     pub async fn connect(&self) -> Result<Monitor, Error> {
-        use ErrorKind::{Closed, Lost, Timeout, Unavailable};
-        let failure = |evidence: &Evidence| {
-            let error = evidence.error()?;
-            let is_transient = matches!(error.kind(), Unavailable | Timeout | Lost | Closed);
-            (!is_transient && !evidence.is_connected()).then(|| error.clone())
-        };
         let warned = Once::new();
         let is_over = |evidence: &Evidence| {
-            let is_over = evidence.is_connected() || failure(evidence).is_some();
+            let is_over = evidence.is_connected() || evidence.failure().is_some();
             if let Some(error) = evidence.error().filter(|_| !is_over) {
                 warned.call_once(|| warn!(%error, "waiting for corosync's votequorum service"));
             }
             is_over
         };
         let monitor = Monitor::spawn(self.client.clone(), self.limits, is_over).await;
-        let failure = failure(&monitor.shared().evidence());
+        let failure = monitor.shared().evidence().failure();
         failure.map_or(Ok(monitor), Err)
     }
 

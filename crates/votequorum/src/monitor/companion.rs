@@ -22,7 +22,7 @@ use super::clock::Clock;
 use super::evidence::{Evidence, Limits};
 use super::source::Shared;
 use super::task::Task;
-use crate::{Builder, ConnectOptions};
+use crate::{Builder, ConnectOptions, Error};
 
 /// How long a new watch waits for a verdict. An ordinary membership change takes less.
 const SETTLING_TIME: Duration = Duration::from_secs(1);
@@ -55,7 +55,14 @@ impl CompanionSlot {
 
     /// Returns the companion of `client`, which is started if necessary, once it has a verdict or has
     /// had time for one.
-    pub async fn get_or_start<S: Service>(&self, client: &engine::Client<S>) -> Arc<Companion> {
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`MonitorBuilder::connect`](crate::MonitorBuilder::connect) does.
+    pub async fn get_or_start<S: Service>(
+        &self,
+        client: &engine::Client<S>,
+    ) -> Result<Arc<Companion>, Error> {
         let (companion, runtime) = {
             let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let runtime = slot.runtime.clone().or_else(|| Handle::try_current().ok());
@@ -65,13 +72,14 @@ impl CompanionSlot {
             (companion, runtime)
         };
         let shared = &companion.shared;
-        let is_known =
-            |evidence: &Evidence| evidence.verdict(shared.clock.now()).0.known().is_some();
+        let is_settled = |evidence: &Evidence| {
+            evidence.verdict(shared.clock.now()).0.known().is_some() || evidence.failure().is_some()
+        };
         let settled = async {
             shared.wait_until(Evidence::is_attempted).await;
             tokio::select! {
                 biased;
-                () = shared.wait_until(is_known) => {}
+                () = shared.wait_until(is_settled) => {}
                 () = Timer::after_in(SETTLING_TIME, runtime.clone()) => {}
             }
         };
@@ -80,7 +88,9 @@ impl CompanionSlot {
             () = settled => {}
             () = Timer::after_in(client.timeout().unwrap_or(Duration::MAX), runtime.clone()) => {}
         }
-        companion
+        let failure = shared.evidence().failure();
+        failure
+            .map_or(Ok(companion), |error| Err(error.with_context("a watch's second connection")))
     }
 }
 

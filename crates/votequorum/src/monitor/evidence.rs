@@ -182,6 +182,14 @@ impl Evidence {
         self.error.as_ref()
     }
 
+    /// The error of the last attempt to connect, if waiting will not cure it.
+    pub(super) fn failure(&self) -> Option<Error> {
+        use crate::ErrorKind::{Closed, Lost, Timeout, Unavailable};
+        let error = self.error()?;
+        let is_transient = matches!(error.kind(), Unavailable | Timeout | Lost | Closed);
+        (!is_transient && !self.is_connected()).then(|| error.clone())
+    }
+
     /// Whether the first attempt to get a verdict is over.
     pub(super) fn is_attempted(&self) -> bool {
         self.ready().is_some() || self.error.is_some()

@@ -36,7 +36,7 @@ use crate::{Client, Error, QuorumState};
 ///
 /// The watches of a client share such a monitor, which has two connections and polls corosync twice a
 /// second. It has a thread of its own, so that it does not depend on the client's runtime. If that
-/// runtime's clock is paused, it is a task there instead.
+/// runtime's clock is paused, it is a task there instead, so pause the clock before you create a watch.
 ///
 /// # Examples
 ///

@@ -39,7 +39,7 @@ impl VoteSource {
         let reader = client.inner.subscribe_with(TrackFlags::CHANGES, Begin::Now, CAPACITY).await?;
         // Its events only announce that its view has changed.
         let reader = SharedReader::new(reader.into_internal());
-        let companion = client.companion.get_or_start(&client.inner).await;
+        let companion = client.companion.get_or_start(&client.inner).await?;
         Ok(Self {
             client: client.clone(),
             reader,
