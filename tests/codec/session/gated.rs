@@ -132,12 +132,25 @@ fn retried_calls_back_off_concurrently() {
 }
 
 #[test]
-fn session_waits_for_flow_only_while_a_gated_request_is_stopped() {
-    let mut client = up::<Group>();
-    client.session.set_stopped(true);
-    assert!(!client.session.waits_for_flow());
-    client.call(say(1, true));
-    assert!(client.session.waits_for_flow());
-    client.session.set_stopped(false);
-    assert!(!client.session.waits_for_flow());
+fn session_waits_for_flow_only_while_a_request_is_stopped() {
+    for request in [say(1, true), Request::Get(1)] {
+        let mut client = up::<Group>();
+        client.session.set_stopped(true);
+        assert!(!client.session.waits_for_flow());
+        client.call(request);
+        assert!(client.session.waits_for_flow());
+        client.session.set_stopped(false);
+        assert!(!client.session.waits_for_flow());
+    }
+}
+
+#[test]
+fn votequorum_sends_during_flow_control() {
+    use quorate_codec::votequorum::getinfo::GetInfo;
+    use quorate_codec::votequorum::{Request, Votequorum};
+    let mut session = Session::<Votequorum>::new();
+    session.connected(LIMITS, Instant::now());
+    session.set_stopped(true);
+    session.call(Request::GetInfo(GetInfo { node: None }), None);
+    assert_eq!(session.transmit(&mut BytesMut::new(), |_, _| Ok::<_, ()>(())), Ok(true));
 }

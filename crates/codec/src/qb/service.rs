@@ -35,6 +35,12 @@ pub trait Service: Sized + Send + 'static {
     /// The policy for readers that fall behind.
     const OVERFLOW: Overflow = Overflow::Lag;
 
+    /// Whether requests stay in the client during flow control.
+    ///
+    /// A libqb server spins for as long as it leaves a request unread. But a request that waits in the
+    /// client can miss a short gap in flow control.
+    const WAITS_FOR_FLOW: bool = true;
+
     /// Whether a connection must stay open until a [late](Class::Late) reply has arrived, even if
     /// the client is closed. Keep-alives continue meanwhile, so the reply to a
     /// [ping](Self::ping) must have another id than any late reply.

@@ -25,6 +25,9 @@ pub enum Votequorum {}
 impl Service for Votequorum {
     const NAME: &'static str = SERVICE_NAME;
     const SNAPSHOT: Snapshot = Snapshot::BeforeReply;
+    // corosync serves votequorum while it waits for a quorum device. Under heavy cpg traffic, a device's
+    // vote and a monitor's ping have to take the first gap.
+    const WAITS_FOR_FLOW: bool = false;
     // corosync answers a registration through a pointer to the connection, even after freeing it.
     const AWAITS_LATE_REPLY: bool = true;
 

@@ -439,16 +439,12 @@ impl<S: Service> Calls<S> {
 /// Sending requests.
 impl<S: Service> Calls<S> {
     pub(super) fn set_stopped(&mut self, stopped: bool) {
-        self.stopped = stopped;
+        self.stopped = stopped && S::WAITS_FOR_FLOW;
     }
 
-    pub(super) fn is_stopped(&self) -> bool {
-        self.stopped
-    }
-
-    /// Returns whether flow control holds back a gated request.
+    /// Returns whether flow control holds back a request.
     pub(super) fn waits_for_flow(&self) -> bool {
-        self.stopped && self.lanes.of(Lane::Gated).calls.len() > 0
+        self.stopped && self.queued() > 0
     }
 
     /// Passes the next ready request to `send`. Returns whether there was one.
