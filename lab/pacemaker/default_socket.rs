@@ -1,5 +1,5 @@
-//! NSO's default socket is in `/tmp`, where any user can listen. The agent is called by hand, on a
-//! node that has its own `/tmp` and network.
+//! Any user can listen at NSO's default socket in `/tmp`, and at the default TCP ports. The agent is
+//! called by hand, on a node that has its own `/tmp` and network.
 
 use std::panic::catch_unwind;
 use std::time::Duration;
@@ -33,16 +33,30 @@ const ROLES: Agent<'_> = Agent("mode=roles read_only=true");
 #[test]
 fn only_the_daemon_is_trusted() {
     if available(&["corosync", "pacemakerd", "nft", "perl"]) {
-        lab::run_inside("default_socket::only_the_daemon_is_trusted", false, try_all);
+        lab::run_inside("default_socket::only_the_daemon_is_trusted", false, try_socket);
     }
 }
 
-fn try_all() {
-    let kind = Kind { application: Application::Confd, nodes: 1, token: Duration::from_secs(1) };
-    let cluster = Cluster::start(kind);
-    cluster.settle();
-    stop_application(&cluster);
-    let situations = [
+#[test]
+fn only_the_daemon_gets_the_token_on_tcp() {
+    if available(&["corosync", "pacemakerd", "nft", "perl"]) {
+        lab::run_inside("default_socket::only_the_daemon_gets_the_token_on_tcp", false, try_port);
+    }
+}
+
+fn try_port() {
+    try_all(&[
+        stranger_at_the_port_gets_nothing,
+        stranger_that_takes_the_port_of_a_dead_daemon_gets_nothing,
+        refused_daemon_fails_its_start_but_not_its_stop,
+        recorded_daemon_stays_trusted_whatever_its_user,
+        started_daemon_is_trusted_whatever_its_user,
+        daemon_is_not_refused_if_its_user_is_in_doubt,
+    ]);
+}
+
+fn try_socket() {
+    try_all(&[
         impostor_is_not_believed_beside_tcp,
         stranger_is_absent_if_the_agent_starts_the_daemon,
         stranger_with_a_full_queue_is_not_terminated,
@@ -62,8 +76,15 @@ fn try_all() {
         named_user_is_trusted_although_the_database_belongs_to_root,
         stale_socket_is_absent,
         confd_ignores_the_socket,
-    ];
-    let failures = situations.into_iter().filter(|situation| {
+    ]);
+}
+
+fn try_all(situations: &[fn()]) {
+    let kind = Kind { application: Application::Confd, nodes: 1, token: Duration::from_secs(1) };
+    let cluster = Cluster::start(kind);
+    cluster.settle();
+    stop_application(&cluster);
+    let failures = situations.iter().filter(|situation| {
         reset();
         catch_unwind(situation).is_err()
     });
@@ -466,4 +487,111 @@ fn confd_ignores_the_socket() {
     assert_eq!(ROLES.call_program(AGENT, "stop"), (0, String::new()));
     assert_listener_is_untouched();
     assert_eq!(times_logged(), 0);
+}
+
+/// Starts a process of the stranger that records what it gets at this port.
+fn listen_at_port(port: u16) {
+    NODE.sh(&format!(
+        r#"{} perl -MIO::Socket::INET -e '$| = 1; $server = IO::Socket::INET->new(
+            LocalAddr => "127.0.0.1:{port}", Listen => 16, ReuseAddr => 1) or die;
+            exit if fork; close STDERR; {RECORD}' >>/opt/nso/received"#,
+        as_user(STRANGER)
+    ));
+}
+
+#[track_caller]
+fn assert_names_remedy((status, reason): (u8, String), expected: u8) {
+    let is_explained = ["uid 65534 ", "parameter user"].map(|part| reason.contains(part));
+    assert_eq!((status, is_explained), (expected, [true; 2]), "{reason}");
+}
+
+fn stranger_at_the_port_gets_nothing() {
+    NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+    listen_at_port(4565);
+    listen_at_port(4569);
+    let probes = [AGENT, "/opt/nso/nso"].map(|program| MANAGED.call_program(program, "monitor"));
+    assert_listener_is_untouched();
+    for probe in probes {
+        assert_names_remedy(probe, 1);
+    }
+    ROLES.assert_returns("monitor", 7);
+    ROLES.assert_returns("stop", 0);
+    assert_listener_is_untouched();
+    MANAGED.assert_stops();
+}
+
+fn stranger_that_takes_the_port_of_a_dead_daemon_gets_nothing() {
+    start_service(OWNER);
+    ROLES.start_as_primary();
+    NODE.kill("ncs");
+    wait_until("the port is free", || NODE.sh("ss -Htl sport 4569").is_empty());
+    listen_at_port(4569);
+    let recurring = format!("{} CRM_meta_interval=10000", ROLES.0);
+    wait_until("the monitor tells", || Agent(&recurring).call("monitor").1.contains("uid 65534 "));
+    assert_listener_is_untouched();
+}
+
+/// Starts a daemon of the stranger on TCP, although the installation shows another user.
+fn start_service_of_another_user() {
+    write_configuration("other.conf", "other", ON_TCP);
+    NODE.sh(&format!(
+        "chown {OWNER} /opt/nso/cdb; {} /opt/nso/bin/ncs -c /opt/nso/other.conf",
+        as_user(STRANGER)
+    ));
+}
+
+fn refused_daemon_fails_its_start_but_not_its_stop() {
+    start_service_of_another_user();
+    assert_names_remedy(ROLES.call("start"), 1);
+    ROLES.assert_returns("stop", 0);
+    for remedy in ["user=nobody", "addr=127.0.0.1"] {
+        let parameters = format!("{} {remedy}", ROLES.0);
+        Agent(&parameters).assert_returns("start", 0);
+        Agent(&parameters).assert_returns("stop", 0);
+    }
+}
+
+/// With `addr`, the agent checks no user, and leaves the run directory as 0.1.15 does.
+fn recorded_daemon_stays_trusted_whatever_its_user() {
+    start_service_of_another_user();
+    Agent(&format!("{} addr=127.0.0.1", ROLES.0)).start_as_primary();
+    NODE.sh(&format!("kill -KILL $(supervisor-pid); test ! -e {RUN_DIRECTORY}/users"));
+    ROLES.assert_returns("monitor", 8);
+    NODE.kill("ncs");
+    wait_until("the port is free", || NODE.sh("ss -Htl sport 4569").is_empty());
+    start_service_of_another_user();
+    ROLES.assert_returns("monitor", 0);
+    ROLES.assert_returns("stop", 0);
+}
+
+/// As with a unit, the daemon inherits nothing from the agent.
+fn started_daemon_is_trusted_whatever_its_user() {
+    write_configuration("other.conf", "other", ON_TCP);
+    NODE.sh(&format!(
+        r#"cd /opt/nso; chown {OWNER} cdb
+        sed -i "s/ncs.conf/other.conf/; s/exec/& {} env -i/" launch"#,
+        as_user(STRANGER)
+    ));
+    CUSTOM.start_as_primary();
+    CUSTOM.assert_returns("monitor", 8);
+    CUSTOM.assert_stops();
+}
+
+fn daemon_is_not_refused_if_its_user_is_in_doubt() {
+    for (slip, parameter) in [
+        ("chown root cdb", ""),
+        ("echo '<oops' >>ncs.conf", ""),
+        ("rm bin/ncs", ""),
+        ("true", "user=no-such-user"),
+    ] {
+        reset();
+        start_service_of_another_user();
+        NODE.sh(&format!(
+            "quorate confd --addr 127.0.0.1:4569 --token-file /etc/confd.token be-primary n1
+            cd /opt/nso; {slip}"
+        ));
+        let parameters = format!("{} {parameter}", ROLES.0);
+        Agent(&parameters).assert_returns("monitor", 8);
+        Agent(&parameters).assert_returns("stop", 0);
+    }
 }

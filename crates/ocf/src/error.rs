@@ -54,6 +54,11 @@ pub(crate) enum Error {
     /// A listener at the guessed socket that is not trusted, and may be the daemon.
     #[error("the daemon {}", DaemonState::Unidentified(*.0))]
     Stranger(Stranger),
+    #[error(
+        "uid {uid} listens at {endpoint}, and is not trusted: if it is the daemon, set the \
+         parameter user or addr"
+    )]
+    UntrustedPort { endpoint: String, uid: u32 },
     #[error("the user {0} does not exist")]
     NoUser(String),
     #[error("this node has no in-sync record of resource {0}")]

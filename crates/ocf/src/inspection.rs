@@ -31,7 +31,7 @@ pub(crate) async fn inspect(
     Ok((table(&parameters, is_set) + &note, validate::installation(&parameters).err()))
 }
 
-/// Only a note: with `mode=roles`, the agent needs the user only at NSO's default socket.
+/// Only a note: with `mode=roles`, the agent needs the user only at a default address.
 async fn unresolved_user(parameters: &Parameters) -> Option<String> {
     let user = parameters.installation.user.as_ref()?;
     let error = lookup::uid(user, LOOKUP_LIMIT).await.err()?;

@@ -84,7 +84,7 @@ pub(super) async fn listener(
     }
     let connected = connect(endpoint).await;
     if let Some((guess, uid)) = guess.zip(user_of(endpoint, &connected)) {
-        if !guess.admit(uid).await {
+        if !guess.users.admit(uid).await {
             return Err(guess.refusal(uid));
         }
     }
@@ -101,7 +101,7 @@ async fn admitted_holder(path: &Path, guess: &Guess) -> Result<Option<Process>, 
     for holder in Process::all_listening_at_path(path)? {
         let holder = holder?;
         let Some(user) = holder.user() else { continue };
-        if guess.admit(user).await {
+        if guess.users.admit(user).await {
             return Ok(Some(holder));
         }
     }

@@ -5,9 +5,11 @@ mod guess;
 mod launcher;
 mod marks;
 mod orders;
+mod port;
 mod probe;
 mod state;
 mod tagged;
+mod users;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,6 +25,7 @@ use self::endpoint::{CONNECT_LIMIT, Recorded};
 pub(crate) use self::guess::Guess;
 pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
+use self::port::DefaultPort;
 pub(crate) use self::probe::stalled_peers;
 pub(crate) use self::state::{DaemonState, Stranger};
 use crate::environment::Environment;
@@ -85,7 +88,8 @@ impl Daemon {
         }
         let tag = format!("{node}:{}", run_directory.display());
         let guess = Guess::new(&parameters, &run_directory, &tag, log);
-        let orders = Orders::new(&parameters, &run_directory, guess);
+        let port = DefaultPort::new(&parameters, &run_directory, &tag);
+        let orders = Orders::new(&parameters, &run_directory, guess, port);
         let marks = Marks::new(&run_directory);
         Self { parameters, orders, marks, resource, run_directory, tag, log: log.clone() }
     }
@@ -93,7 +97,7 @@ impl Daemon {
     /// For an action, whose lookups of users have to end before `deadline`.
     pub(crate) fn with_deadline(mut self, deadline: Instant) -> Self {
         if let Some(guess) = &mut self.orders.guess {
-            guess.lookups = Lookups::of_action(deadline);
+            guess.users.lookups = Lookups::of_action(deadline);
         }
         self
     }
@@ -101,7 +105,7 @@ impl Daemon {
     /// Looks the daemon's user up in the background. Nothing waits for that.
     pub(crate) fn prefetch_user(&self) {
         if let Some(guess) = self.orders.guess.clone() {
-            tokio::spawn(guess.prefetch_user());
+            tokio::spawn(guess.users.prefetch_user());
         }
     }
 
@@ -182,8 +186,10 @@ impl Daemon {
             daemon.orders.guess =
                 Guess::new(&daemon.parameters, &self.run_directory, &self.tag, &self.log);
             if let (Some(guess), Some(earlier)) = (&mut daemon.orders.guess, &self.orders.guess) {
-                guess.share_uid_with(earlier);
+                guess.users.share_uid_with(&earlier.users);
             }
+            daemon.orders.port =
+                DefaultPort::new(&daemon.parameters, &self.run_directory, &self.tag);
         }
         daemon
     }
@@ -208,7 +214,11 @@ impl Daemon {
             self.rule_out_stranger().await?;
             return Err(error);
         }
-        self.await_phase1(limit).await?;
+        // `start_command` may choose any user. The port was free before it ran, so the listener is
+        // taken for the daemon, and is trusted from then on as the recorded process.
+        let mut launched = self.clone();
+        launched.orders.port.take_if(|_| start.is_some());
+        launched.await_phase1(limit).await?;
         self.remember_process().await?;
         self.set_read_only(true).await?;
         self.start_hook(self.parameters.after_phase1.as_ref(), limit).await

@@ -16,6 +16,8 @@ use zeroize::Zeroizing;
 
 use super::endpoint::{self, Recorded};
 use super::guess::Guess;
+use super::port::DefaultPort;
+use super::users::Users;
 use crate::error::Error;
 use crate::files;
 use crate::flavour::Flavour;
@@ -56,15 +58,21 @@ pub(crate) struct Orders {
     parameters: Parameters,
     run_directory: PathBuf,
     pub(super) guess: Option<Guess>,
+    pub(super) port: Option<DefaultPort>,
     /// The connection of an order to follow, until its result. A new connection makes the daemon
     /// close it, perhaps before reading the order.
     held: Arc<Mutex<Option<Client>>>,
 }
 
 impl Orders {
-    pub(super) fn new(parameters: &Parameters, run_directory: &Path, guess: Option<Guess>) -> Self {
+    pub(super) fn new(
+        parameters: &Parameters,
+        run_directory: &Path,
+        guess: Option<Guess>,
+        port: Option<DefaultPort>,
+    ) -> Self {
         let run_directory = run_directory.to_owned();
-        Self { parameters: parameters.clone(), run_directory, guess, held: Arc::default() }
+        Self { parameters: parameters.clone(), run_directory, guess, port, held: Arc::default() }
     }
 
     /// Where the daemon may listen, beginning with where it last answered.
@@ -79,6 +87,16 @@ impl Orders {
     /// The guess, if it is this endpoint.
     pub(super) fn guess_at(&self, endpoint: &Endpoint) -> Option<&Guess> {
         self.guess.as_ref().filter(|guess| guess.socket == *endpoint)
+    }
+
+    fn port_at(&self, endpoint: &Endpoint) -> Option<&DefaultPort> {
+        self.port.as_ref().filter(|port| port.endpoint == *endpoint)
+    }
+
+    /// The users that may listen at this endpoint, unless any may.
+    fn users_at(&self, endpoint: &Endpoint) -> Option<&Users> {
+        let of_socket = self.guess_at(endpoint).map(|guess| &guess.users);
+        of_socket.or_else(|| self.port_at(endpoint).map(|port| &port.users))
     }
 
     /// The first candidate at which something may listen, or else the last. It is never a stranger's.
@@ -108,8 +126,6 @@ impl Orders {
         let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
         let builder = installation.access_file.iter().fold(builder, Builder::access_file);
         let builder = protocol.into_iter().fold(builder, Builder::protocol);
-        let users = self.guess_at(endpoint).map(Guess::users);
-        let builder = users.into_iter().fold(builder, Builder::server_uids);
         builder.bad_version(BadVersion::Fail).endpoint(endpoint.clone())
     }
 
@@ -123,10 +139,18 @@ impl Orders {
         let deadline = Instant::now() + limit;
         let known = files::read_json(&self.run_directory.join(PROTOCOL)).map(ProtocolVersion);
         let (mut index, mut protocol) = (0, known);
+        // The run directory may be too full to remember them.
+        let mut admitted = Vec::new();
         while let Some(endpoint) = candidates.get(index) {
-            let error = match connect(self.builder(endpoint, protocol)).await {
+            let trusted =
+                self.users_at(endpoint).map(|users| [users.known(), admitted.clone()].concat());
+            let builder = self.builder(endpoint, protocol);
+            let builder = trusted.into_iter().fold(builder, Builder::server_uids);
+            let error = match connect(builder).await {
                 Ok(connected) => {
-                    self.guess_at(endpoint).into_iter().for_each(Guess::remember_user);
+                    if let Some(guess) = self.guess_at(endpoint) {
+                        guess.users.remember_user();
+                    }
                     if index > 0 {
                         let path = self.run_directory.join(ENDPOINT);
                         let _not_kept = files::write_json(&path, &Recorded::new(endpoint));
@@ -139,6 +163,13 @@ impl Orders {
                 }
                 Err(error) => error,
             };
+            if let Some((port, uids)) = self.port_at(endpoint).zip(error.needed_uids()) {
+                for uid in uids {
+                    port.admit(*uid).await?;
+                }
+                admitted.extend(uids);
+                continue;
+            }
             if self.has_rejected_daemon(endpoint, &error).await {
                 continue;
             }
@@ -172,7 +203,7 @@ impl Orders {
     async fn has_rejected_daemon(&self, endpoint: &Endpoint, error: &confd_ha::Error) -> bool {
         let rejected = self.guess_at(endpoint).zip(rejected_listener(error));
         let Some((guess, user)) = rejected else { return false };
-        guess.admit(user).await && guess.users().contains(&user)
+        guess.users.admit(user).await && guess.users.known().contains(&user)
     }
 
     /// Whether connecting has failed because a stranger listens. Fails if that may be the daemon.
@@ -299,7 +330,7 @@ impl Orders {
     /// With these parameters, and a token in the run directory.
     pub(crate) fn of_test(set: &[(&str, &str)], run_directory: &Path) -> Self {
         files::replace(&run_directory.join("token"), b"a secret", 0o600).unwrap();
-        Self::new(&Parameters::of_test(Flavour::Confd, set), run_directory, None)
+        Self::new(&Parameters::of_test(Flavour::Confd, set), run_directory, None, None)
     }
 }
 
@@ -325,7 +356,7 @@ mod tests {
         };
         let parameters = Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
         // Each action and each supervisor has its own.
-        let orders = || Orders::new(&parameters, directory.path(), None);
+        let orders = || Orders::new(&parameters, directory.path(), None, None);
         let why = orders().status().await.unwrap_err().to_string();
         assert!(why.contains("secret"), "{why}");
         assert!(orders().be_none().await.is_err());

@@ -335,7 +335,7 @@ fn guess(root: &TempDir, user: Option<&str>) -> (Guess, TcpSocket) {
 async fn the_users_and_strangers_of_the_default_socket_keep_their_meaning() {
     let root = copy("1a910f1a", &[("run", "quorate-app")]);
     let (guess, _closed) = guess(&root, None);
-    assert_eq!(BTreeSet::from_iter(guess.users()), [0, 1].into());
+    assert_eq!(BTreeSet::from_iter(guess.users.known()), [0, 1].into());
     assert!(guess.rule_out(65534).await.is_ok(), "it was seen beside the TCP port");
     fs::remove_file(root.path().join("quorate-app/stranger-65534-beside-tcp")).unwrap();
     let error = guess.rule_out(65534).await.unwrap_err();
@@ -351,7 +351,7 @@ async fn the_users_and_strangers_of_the_default_socket_are_written_alike() {
     let root = tempfile::tempdir().unwrap();
     let (guess, port) = guess(&root, Some("1"));
     let _open = port.listen(1).unwrap();
-    guess.remember_user();
+    guess.users.remember_user();
     guess.rule_out(65534).await.unwrap();
     let released = contents(&Path::new(FILES).join("1a910f1a/run"));
     assert_eq!(contents(&root.path().join("quorate-app")), released);
