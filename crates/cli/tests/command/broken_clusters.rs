@@ -129,18 +129,26 @@ fn the_losing_side_of_a_split_is_not_quorate() {
 }
 
 #[test]
-fn qnetd_decides_without_interrupting_the_winner() {
+fn wait_for_qnetd_interrupts_the_winner_only_without_max_undecided() {
     let Some(cluster) = WithQnetd::start(6000) else { return };
-    let [mut winner, mut loser] = cluster.nodes.each_ref().map(|node| {
+    let notify = |index: usize, options: &str| {
+        let words = format!("notify --json --exec true{options}");
         let mut notify =
-            node.namespace().run(|| Running::start(&mut quorate("notify --json --exec true")));
+            cluster.nodes[index].namespace().run(|| Running::start(&mut quorate(&words)));
         notify.wait_for("quorum", |line| line["quorate"] == "yes");
         notify
-    });
+    };
+    let mut patient = notify(0, " --max-undecided 1min");
+    let mut winner = notify(0, "");
+    let mut loser = notify(1, "");
     cluster.network.cut(2);
-    let next = winner.wait_for("a change", |line| line["members"] != json!([1, 2]));
+    let next = patient.wait_for("a change", |line| line["members"] != json!([1, 2]));
     assert_eq!((&next["quorate"], &next["members"]), (&json!("yes"), &json!([1])), "{next}");
-    loser.wait_for("the loss", |line| line["quorate"] != "yes");
+    for side in [&mut winner, &mut loser] {
+        let next = side.wait_for("a change", |line| line["members"] != json!([1, 2]));
+        assert_eq!(next["quorate"], "unknown", "{next}");
+    }
+    winner.wait_for("the vote", |line| line["quorate"] == "yes");
 }
 
 #[test]
