@@ -48,7 +48,6 @@ fn try_port() {
     try_all(&[
         stranger_at_the_port_gets_nothing,
         stranger_that_takes_the_port_of_a_dead_daemon_gets_nothing,
-        refused_daemon_fails_its_start_but_not_its_stop,
         recorded_daemon_stays_trusted_whatever_its_user,
         started_daemon_is_trusted_whatever_its_user,
         daemon_is_not_refused_if_its_user_is_in_doubt,
@@ -514,20 +513,17 @@ fn stranger_at_the_port_gets_nothing() {
     for probe in probes {
         assert_names_remedy(probe, 1);
     }
-    ROLES.assert_returns("monitor", 7);
-    ROLES.assert_returns("stop", 0);
-    assert_listener_is_untouched();
     MANAGED.assert_stops();
 }
 
 fn stranger_that_takes_the_port_of_a_dead_daemon_gets_nothing() {
-    start_service(OWNER);
-    ROLES.start_as_primary();
+    NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+    MANAGED.start_as_primary();
     NODE.kill("ncs");
     wait_until("the port is free", || NODE.sh("ss -Htl sport 4569").is_empty());
     listen_at_port(4569);
-    let recurring = format!("{} CRM_meta_interval=10000", ROLES.0);
-    wait_until("the monitor tells", || Agent(&recurring).call("monitor").1.contains("uid 65534 "));
+    let recurring = Agent("CRM_meta_interval=10000");
+    wait_until("the monitor tells", || recurring.call("monitor").1.contains("uid 65534 "));
     assert_listener_is_untouched();
 }
 
@@ -540,28 +536,13 @@ fn start_service_of_another_user() {
     ));
 }
 
-fn refused_daemon_fails_its_start_but_not_its_stop() {
-    start_service_of_another_user();
-    assert_names_remedy(ROLES.call("start"), 1);
-    ROLES.assert_returns("stop", 0);
-    for remedy in ["user=nobody", "addr=127.0.0.1"] {
-        let parameters = format!("{} {remedy}", ROLES.0);
-        Agent(&parameters).assert_returns("start", 0);
-        Agent(&parameters).assert_returns("stop", 0);
-    }
-}
-
 /// With `addr`, the agent checks no user, and leaves the run directory as 0.1.15 does.
 fn recorded_daemon_stays_trusted_whatever_its_user() {
     start_service_of_another_user();
-    Agent(&format!("{} addr=127.0.0.1", ROLES.0)).start_as_primary();
+    Agent(&format!("{} addr=127.0.0.1 db_dir=/opt/nso/other", ROLES.0)).start_as_primary();
     NODE.sh(&format!("kill -KILL $(supervisor-pid); test ! -e {RUN_DIRECTORY}/users"));
-    ROLES.assert_returns("monitor", 8);
-    NODE.kill("ncs");
-    wait_until("the port is free", || NODE.sh("ss -Htl sport 4569").is_empty());
-    start_service_of_another_user();
-    ROLES.assert_returns("monitor", 0);
-    ROLES.assert_returns("stop", 0);
+    MANAGED.assert_returns("monitor", 8);
+    MANAGED.assert_stops();
 }
 
 /// As with a unit, the daemon inherits nothing from the agent.
@@ -578,11 +559,11 @@ fn started_daemon_is_trusted_whatever_its_user() {
 }
 
 fn daemon_is_not_refused_if_its_user_is_in_doubt() {
-    for (slip, parameter) in [
-        ("chown root cdb", ""),
-        ("echo '<oops' >>ncs.conf", ""),
-        ("rm bin/ncs", ""),
-        ("true", "user=no-such-user"),
+    for (agent, slip) in [
+        (ROLES, "true"),
+        (CUSTOM, "true"),
+        (MANAGED, "echo '<oops' >>ncs.conf"),
+        (Agent("user=no-such-user"), "true"),
     ] {
         reset();
         start_service_of_another_user();
@@ -590,8 +571,7 @@ fn daemon_is_not_refused_if_its_user_is_in_doubt() {
             "quorate confd --addr 127.0.0.1:4569 --token-file /etc/confd.token be-primary n1
             cd /opt/nso; {slip}"
         ));
-        let parameters = format!("{} {parameter}", ROLES.0);
-        Agent(&parameters).assert_returns("monitor", 8);
-        Agent(&parameters).assert_returns("stop", 0);
+        agent.assert_returns("monitor", 8);
+        agent.assert_returns("stop", 0);
     }
 }

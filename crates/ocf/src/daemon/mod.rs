@@ -214,11 +214,7 @@ impl Daemon {
             self.rule_out_stranger().await?;
             return Err(error);
         }
-        // `start_command` may choose any user. The port was free before it ran, so the listener is
-        // taken for the daemon, and is trusted from then on as the recorded process.
-        let mut launched = self.clone();
-        launched.orders.port.take_if(|_| start.is_some());
-        launched.await_phase1(limit).await?;
+        self.await_phase1(limit).await?;
         self.remember_process().await?;
         self.set_read_only(true).await?;
         self.start_hook(self.parameters.after_phase1.as_ref(), limit).await
