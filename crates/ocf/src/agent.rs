@@ -7,6 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
 use crate::database::Moment;
+use crate::durability::Needs;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
 use crate::ledger::Names;
@@ -112,10 +113,19 @@ impl Agent {
         if needs_launch {
             marks.set(Mark::Starting)?;
         }
-        marks.set(Mark::Active)?;
+        self.activate()?;
         self.replace_supervisor().await?;
         self.warn(self.pacemaker.publish(None).await);
         Ok(())
+    }
+
+    /// Records that the resource runs here, and with which durability.
+    fn activate(&self) -> Result<(), Error> {
+        let Daemon { parameters, marks, .. } = &self.daemon;
+        if parameters.rules.strict && Needs::of_node(parameters).are_met() {
+            marks.set(Mark::Strict)?;
+        }
+        marks.set(Mark::Active)
     }
 
     /// Closes the node and drops the daemon's role. Returns `false` if the daemon has not started yet.
@@ -318,7 +328,7 @@ impl Agent {
             self.daemon.remember_settings()?;
             self.warn(self.daemon.remember_process().await);
             self.daemon.marks.set(Mark::Opening)?;
-            self.daemon.marks.set(Mark::Active)?;
+            self.activate()?;
         }
         Ok(is_primary)
     }

@@ -69,8 +69,7 @@ pub(crate) async fn apply(
 /// A copy of the rules that `nft flush ruleset` does not remove.
 ///
 /// The kernel protects a table for as long as the process that owns it lives. That is an `nft`
-/// whose input the supervisor holds open. The table of [`apply`] covers the supervisor's death,
-/// and kernels that have no owned tables.
+/// whose input the supervisor holds open. The table of [`apply`] covers the supervisor's death.
 #[derive(Default)]
 pub(crate) struct OwnedTable(Cell<Option<(String, Child)>>);
 
@@ -105,6 +104,12 @@ impl OwnedTable {
             let _ended = owner.kill().await;
         }
     }
+}
+
+/// Fails unless `nft` and the kernel accept an [`OwnedTable`]. It changes nothing.
+pub(crate) async fn check_owned_tables() -> Result<(), Error> {
+    let script = "add table inet quorate { flags owner; }";
+    command::run(command::new(&["nft", "--check", script]), LIMIT).await.map(drop)
 }
 
 /// Whether the kernel has the resource's [`OwnedTable`]. An older `nft` refuses it in silence.

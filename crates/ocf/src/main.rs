@@ -13,6 +13,7 @@ mod agent;
 mod command;
 mod daemon;
 mod database;
+mod durability;
 mod environment;
 mod error;
 mod files;
@@ -46,7 +47,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use crate::agent::Agent;
-use crate::daemon::Daemon;
+use crate::daemon::{Daemon, Marks};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::flavour::Flavour;
@@ -92,7 +93,7 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
         _ => WrongValues::Refused,
     };
     let environment = Environment::read(variable)?;
-    let parameters = Parameters::read(flavour, variable, wrong_values)?;
+    let mut parameters = Parameters::read(flavour, variable, wrong_values)?;
     let log = Log::open(&environment);
     // At this level, the result must not depend on the node.
     if action == "validate-all" && variable("OCF_CHECK_LEVEL").as_deref() == Some("0") {
@@ -112,8 +113,8 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
         "validate-all" => {
             return validate::validate(&parameters).await.map(|()| Code::Success.into());
         }
-        "start" => validate::installation(&parameters)?,
-        _ => {}
+        "start" => validate::start(&parameters).await?,
+        _ => durability::keep(&mut parameters, &Marks::new(&environment.run_directory)),
     }
     if !rustix::process::geteuid().is_root() {
         return Err(Code::Permission.because("only root can do this"));

@@ -157,9 +157,8 @@ mod tests {
             (Flavour::Nso, include_str!("released/41cfddbd/nso.xml")),
         ] {
             let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
-            assert!(lost.contains(&"durability default=normal".to_owned()));
             lost.retain(|fact| !now.contains(fact));
-            assert_eq!(lost, [""; 0]);
+            assert_eq!(lost, ["durability default=normal"]);
         }
     }
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::command;
 use crate::daemon::{Daemon, Mark, token};
 use crate::environment::Environment;
 use crate::error::Error;
@@ -17,6 +16,7 @@ use crate::flavour::Flavour;
 use crate::pacemaker::fencing_disabled_by;
 use crate::parameters::Parameters;
 use crate::store::Store;
+use crate::{command, durability};
 
 /// The internal actions that print a remark.
 pub(crate) const INSPECT: &str = "inspect";
@@ -69,6 +69,9 @@ pub(crate) async fn inspect(
 
 /// The first thing that is wrong with this node's settings.
 fn remark(environment: &Environment, parameters: &Parameters, store: &Store) -> Option<String> {
+    if let Some(warning) = durability::warning(parameters) {
+        return Some(warning);
+    }
     if let Err(error) = token(parameters) {
         return Some(error.to_string());
     }

@@ -2,18 +2,18 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::time::Duration;
 use std::{env, fs};
 
+use crate::durability::Needs;
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Gate, Parameters};
-use crate::{command, remark};
+use crate::{command, firewall, remark};
 
 /// The action `validate-all`.
 pub(crate) async fn validate(parameters: &Parameters) -> Result<(), Outcome> {
-    installation(parameters)?;
+    start(parameters).await?;
     hooks(parameters)?;
     refuse(Code::Installed, unset_tls_file(parameters))?;
     refuse(Code::Installed, remark::enabled_unit(parameters))?;
@@ -25,7 +25,21 @@ pub(crate) fn consistency(parameters: &Parameters) -> Result<(), Outcome> {
     let has_token = parameters.token_file.is_some()
         || env::var_os("OCF_RESKEY_token").is_some_and(|it| !it.is_empty());
     refuse(Code::Configured, (!has_token).then(|| Error::NoToken.to_string()))?;
-    refuse(Code::Configured, remark::never_reopened(parameters))
+    refuse(Code::Configured, remark::never_reopened(parameters))?;
+    refuse(Code::Configured, strict(parameters, Needs::of_parameters))
+}
+
+/// The checks of `start`. What the default of `durability` needs counts as missing on this node
+/// alone, so that Pacemaker leaves the resource running on the others.
+pub(crate) async fn start(parameters: &Parameters) -> Result<(), Outcome> {
+    installation(parameters)?;
+    // Only root can ask the kernel.
+    if !parameters.rules.strict || !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    let Err(error) = firewall::check_owned_tables().await else { return Ok(()) };
+    let refusal = Needs::one("nftables with `flags owner`").refusal();
+    refuse(Code::Installed, refusal.map(|refusal| format!("{refusal}: {error}")))
 }
 
 /// Checks what the daemon needs on this node to start and to take part in HA.
@@ -33,6 +47,7 @@ pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
     refuse(Code::Configured, remark::never_reopened(parameters))?;
     refuse(Code::Installed, program(parameters))?;
     refuse(Code::Installed, configuration(parameters))?;
+    refuse(Code::Installed, strict(parameters, Needs::of_node))?;
     refuse(Code::Installed, parameters.installation.user_conflict.clone())?;
     refuse(Code::Installed, missing_file(parameters))?;
     refuse(Code::Installed, firewall(parameters))
@@ -40,6 +55,10 @@ pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
 
 fn refuse(code: Code, problem: Option<String>) -> Result<(), Outcome> {
     problem.map_or(Ok(()), |problem| Err(code.because(problem)))
+}
+
+fn strict(parameters: &Parameters, needs: fn(&Parameters) -> Needs) -> Option<String> {
+    needs(parameters).refusal().filter(|_| parameters.rules.strict)
 }
 
 fn program(parameters: &Parameters) -> Option<String> {
@@ -79,28 +98,17 @@ fn is_command(word: &str) -> bool {
 fn configuration(parameters: &Parameters) -> Option<String> {
     let Parameters { installation, rules, .. } = parameters;
     let settings = &installation.configuration;
-    if !rules.managed && !rules.strict && !installation.conf.exists() {
-        return None;
+    if !rules.managed && !installation.conf.exists() {
+        let need = format!("the configuration {}, or conf", installation.conf.display());
+        return Needs::one(need).refusal().filter(|_| rules.strict);
     }
     if let Some(error) = &installation.error {
         return Some(error.to_string());
     }
-    let unknown = ["cdb/replication", "cdb/persistent", "datastores/startup/enabled"]
-        .into_iter()
-        .find(|setting| rules.strict && settings.is_unknown(setting))
-        .map(|setting| format!("durability=strict needs one known value of {setting}"));
     let problem = if !settings.has("ha/enabled") || settings.flag("ha/enabled") == Some(false) {
         "ha/enabled is not true"
     } else if settings.flag("haraft/enabled") == Some(true) {
         "ha-raft is enabled, and would control the roles too"
-    } else if rules.strict && rules.tick != Some(Duration::ZERO) {
-        "durability=strict needs a tick timeout of PT0S"
-    } else if rules.strict && (settings.is_asynchronous() || rules.volatile) {
-        "durability=strict needs synchronous replication and a persistent running datastore"
-    } else if rules.strict && settings.is_unknown("ha/port") && !parameters.has_ha_port {
-        "durability=strict needs one known value of ha/port: set ha_port"
-    } else if let Some(problem) = &unknown {
-        problem
     } else if rules.gate == Gate::Process && !rules.stays_open && rules.volatile {
         "a restart loses the running datastore, so nodes cannot be closed by one: set northbound_ports"
     } else {
@@ -165,6 +173,7 @@ mod tests {
             let variable = |name: &str| match name {
                 "OCF_RESKEY_confd_dir" => Some(path("")),
                 "OCF_RESKEY_conf" => Some(path("confd.conf")),
+                "OCF_RESKEY_durability" => Some("normal".to_owned()),
                 _ => None,
             };
             let parameters =
@@ -219,7 +228,7 @@ mod tests {
             )
             .unwrap();
             let set = format!("{set} northbound_ports=830 conf={}", conf.display());
-            configuration(&nso_with(&set))
+            strict(&nso_with(&set), Needs::of_node)
         };
         let port = "<ha><port>4571</port></ha>";
         assert_eq!(problem("", "durability=strict"), None);
@@ -231,7 +240,29 @@ mod tests {
             ("<cdb><persistent>${UNKNOWN}</persistent></cdb>", "cdb/persistent"),
         ] {
             assert!(problem(fragment, "durability=strict").unwrap().contains(name), "{fragment}");
-            assert_eq!(problem(fragment, ""), None);
+            assert_eq!(problem(fragment, "durability=normal"), None);
+        }
+    }
+
+    /// With the code `Configured`, Pacemaker would stop the resource on all nodes.
+    #[test]
+    fn default_durability_is_refused_on_one_node_with_both_ways_out() {
+        let conf = tempfile::NamedTempFile::new().unwrap();
+        for (tick, set, need) in [
+            ("PT5S", "", "northbound_ports and a tick timeout of PT0S"),
+            ("PT5S", "northbound_ports=830", "a tick timeout of PT0S"),
+            ("PT0S", "northbound_ports=830 on_no_primary=ignore", "on_no_primary=close-north"),
+            ("PT0S", "northbound_ports=830 mode=roles conf=/nope", "the configuration /nope, or conf"),
+        ] {
+            let ha = format!("<enabled>true</enabled><tick-timeout>{tick}</tick-timeout>");
+            fs::write(&conf, format!("<c><ha>{ha}</ha></c>")).unwrap();
+            let set = format!("{set} start_command=true conf={}", conf.path().display());
+            let reason =
+                format!("strict durability needs {need}: provide that, or set durability=normal");
+            assert!(reason.len() <= 128, "crm_mon would cut {reason}");
+            assert_eq!(installation(&nso_with(&set)), Err(Code::Installed.because(reason)));
+            let normal = installation(&nso_with(&format!("{set} durability=normal")));
+            assert!(normal.err().is_none_or(|outcome| outcome.reason.contains("needs nft")));
         }
     }
 
@@ -257,7 +288,8 @@ mod tests {
             ("<ssl><key-file>/no/key</key-file></ssl>", "", "/no/key"),
         ] {
             fs::write(&conf, format!("<c><ha><enabled>true</enabled>{ha}</ha></c>")).unwrap();
-            let set = format!("{set} start_command=true conf={}", conf.path().display());
+            let conf = conf.path().display();
+            let set = format!("{set} durability=normal start_command=true conf={conf}");
             let outcome = installation(&nso_with(&set)).unwrap_err();
             assert!(outcome.reason.contains(problem), "{outcome}");
         }

@@ -20,6 +20,8 @@ pub(crate) struct Marks(PathBuf);
 pub(crate) enum Mark {
     /// The resource is started on this node.
     Active,
+    /// It was started or adopted with strict durability.
+    Strict,
     /// The daemon has to be started, or its start has not finished.
     Starting,
     /// Start phase 2 was requested, so the northbound interfaces may be listening.
@@ -57,8 +59,9 @@ pub(crate) enum Note {
 }
 
 /// The names of the files.
-const FILES: [(Mark, &str); 12] = [
+const FILES: [(Mark, &str); 13] = [
     (Mark::Active, "active"),
+    (Mark::Strict, "strict"),
     (Mark::Starting, "starting"),
     (Mark::Opening, "north-opening"),
     (Mark::Phase2, "phase2"),

@@ -9,6 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub(crate) use self::table::{Content, Definition, PARAMETERS};
+use crate::durability::Needs;
 use crate::environment::boolean;
 use crate::firewall::Ports;
 use crate::flavour::Flavour;
@@ -33,6 +34,8 @@ pub(crate) struct Parameters {
     pub(crate) has_endpoint: bool,
     /// `ha_port` is set.
     pub(crate) has_ha_port: bool,
+    /// `durability` is set.
+    pub(crate) has_durability: bool,
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) ha_address: Option<String>,
     pub(crate) order_timeout: Duration,
@@ -150,6 +153,7 @@ impl Parameters {
             has_user: values.text("user").is_some(),
             has_endpoint: values.text("addr").is_some() || values.text("unix").is_some(),
             has_ha_port: ha_port.is_some(),
+            has_durability: values.explicit("durability").is_some(),
             token_file: values.text("token_file").map(PathBuf::from),
             ha_address: values.text("ha_address").or_else(|| Some(listens_on?.to_string())),
             order_timeout: values.time("order_timeout")?,
@@ -159,9 +163,7 @@ impl Parameters {
             rules,
         };
         match parameters.contradiction() {
-            Some((name, problem)) if wrong_values == WrongValues::Refused => {
-                Err(wrong(name, problem))
-            }
+            Some(outcome) if wrong_values == WrongValues::Refused => Err(outcome),
             _ => Ok(parameters),
         }
     }
@@ -184,19 +186,17 @@ impl Parameters {
         Self::read(flavour, variable, WrongValues::Refused).unwrap()
     }
 
-    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
+    /// Pacemaker stops the resource on all nodes if an action returns this. So the default of
+    /// `durability`, which a resource may predate, is checked only at a start.
+    fn contradiction(&self) -> Option<Outcome> {
         let rules = &self.rules;
         if rules.gate == Gate::None && !rules.stays_open {
-            Some((
-                "mode",
-                "is roles: set north_down or northbound_ports, or on_no_primary to ignore",
-            ))
+            let problem = "is roles: set north_down or northbound_ports, or on_no_primary to ignore";
+            Some(wrong("mode", problem))
         } else if rules.min_in_sync_closes && rules.gate != Gate::Firewall {
-            Some(("min_in_sync_action", "is close-north: set north_down or northbound_ports"))
-        } else if rules.strict && self.ports.is_none() {
-            Some(("durability", "is strict: list the clients' ports in northbound_ports"))
-        } else if rules.strict && rules.stays_open {
-            Some(("durability", "is strict: on_no_primary must not be ignore"))
+            Some(wrong("min_in_sync_action", "is close-north: set north_down or northbound_ports"))
+        } else if rules.strict && self.has_durability {
+            Needs::of_parameters(self).refusal().map(|reason| Code::Configured.because(reason))
         } else {
             None
         }
@@ -211,9 +211,12 @@ struct Values<F> {
 }
 
 impl<F: Fn(&str) -> Option<String>> Values<F> {
+    fn explicit(&self, name: &str) -> Option<String> {
+        (self.variable)(&format!("OCF_RESKEY_{name}")).filter(|value| !value.is_empty())
+    }
+
     fn text(&self, name: &str) -> Option<String> {
-        let set = (self.variable)(&format!("OCF_RESKEY_{name}")).filter(|value| !value.is_empty());
-        set.or_else(|| {
+        self.explicit(name).or_else(|| {
             let default = definition(name).default(self.flavour);
             (!default.is_empty()).then(|| default.to_owned())
         })
@@ -307,7 +310,7 @@ mod tests {
             installation.start_options(Flavour::Confd),
             ["--start-phase0", "-c", "/opt/confd/etc/confd/confd.conf"]
         );
-        assert!(rules.managed && rules.demotes_by_restart && rules.fast_fail);
+        assert!(rules.strict && rules.managed && rules.demotes_by_restart && rules.fast_fail);
         assert!(!read(&[("northbound_ports", "2022")]).unwrap().rules.demotes_by_restart);
         assert_eq!(parameters.rules.join_wait, Duration::from_secs(5));
     }

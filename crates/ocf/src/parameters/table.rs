@@ -92,20 +92,21 @@ pub(crate) const PARAMETERS: &[Definition] = &[
     )),
     parameter(
         "durability",
-        Select(&["normal", "strict"]),
-        "normal",
+        Select(&["strict", "normal"]),
+        "strict",
         "whether commits block rather than risk a loss",
         "strict: commits wait for a lost secondary until its removal is stored safely, and only \
-         the primary is open. Needs northbound_ports and a tick timeout of PT0S.",
+         the primary is open. Needs northbound_ports and a tick timeout of PT0S. normal: \
+         secondaries serve reads, and a failure can lose acknowledged writes.",
     ),
     parameter(
         "northbound_ports",
         Text,
         "",
         "ports of the northbound interfaces",
-        "The ports that the agent closes with nftables, such as 2022 8080-8089 161/udp. Without \
-         this, north_down or read_only, the agent closes a node by suspending or restarting its \
-         daemon.",
+        "The ports that the agent closes with nftables, such as 2022 8080-8089 161/udp. Required \
+         unless durability is normal. Without this, north_down or read_only, the agent closes a \
+         node by suspending or restarting its daemon.",
     ),
     reloadable(parameter(
         "north_down",
