@@ -1,6 +1,7 @@
 //! The agent's nftables rules.
 
 use std::cell::Cell;
+use std::fmt;
 use std::ops::RangeInclusive;
 use std::process::Stdio;
 use std::str::FromStr;
@@ -17,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 const LIST_LIMIT: Duration = Duration::from_secs(1);
 
 /// The ports of the northbound interfaces.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Ports(Vec<(&'static str, RangeInclusive<u16>)>);
 
 #[derive(Debug, thiserror::Error)]
@@ -46,6 +47,33 @@ impl FromStr for Ports {
 impl Ports {
     pub(crate) fn has(&self, protocol: &str, port: u16) -> bool {
         self.0.iter().any(|(other, range)| *other == protocol && range.contains(&port))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn add(&mut self, protocol: &'static str, port: u16) {
+        self.0.push((protocol, port..=port));
+    }
+
+    pub(crate) fn union(&self, other: &Self) -> Self {
+        Self([&*self.0, &*other.0].concat())
+    }
+}
+
+impl fmt::Display for Ports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = self.0.iter().map(|(protocol, range)| format!("{}/{protocol}", span(range)));
+        f.write_str(&Vec::from_iter(words).join(" "))
+    }
+}
+
+/// A port or a range of ports, as both the parameter and nftables write it.
+fn span(range: &RangeInclusive<u16>) -> String {
+    match range.clone().into_inner() {
+        (first, last) if first == last => first.to_string(),
+        (first, last) => format!("{first}-{last}"),
     }
 }
 
@@ -128,10 +156,7 @@ fn table(resource: &str) -> String {
 fn chains(closed: Option<&Ports>, held_port: Option<u16>) -> String {
     let (mut input, mut output) = (String::new(), String::new());
     for (protocol, range) in closed.iter().flat_map(|ports| &ports.0) {
-        let ports = match range.clone().into_inner() {
-            (first, last) if first == last => first.to_string(),
-            (first, last) => format!("{first}-{last}"),
-        };
+        let ports = span(range);
         let verdict = match *protocol {
             "tcp" => "tcp flags & rst == 0 reject with tcp reset",
             _ => "drop",

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use crate::daemon::{Mark, Marks, Note};
+use crate::daemon::{Mark, Marks, Note, unlisted};
 use crate::environment;
 use crate::error::{Error, NoAnswer};
 use crate::firewall::{self, Ports};
@@ -168,7 +168,8 @@ async fn node_name(supervisor: &SupervisorClient) -> Result<String, Error> {
 }
 
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {
-    firewall::apply(resource, Some(ports), None).await?;
+    let ports = ports.union(&unlisted::remembered(&run_directory(resource)));
+    firewall::apply(resource, Some(&ports), None).await?;
     Store::new(resource).inspect()
 }
 

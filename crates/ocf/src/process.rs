@@ -116,18 +116,21 @@ impl Process {
         files.collect()
     }
 
-    /// The protocols and ports on which it takes clients.
+    /// The protocols and ports on which it takes clients, in the network namespace of the agent.
     pub(crate) fn listening_ports(self) -> Result<Vec<(&'static str, u16)>, Error> {
         /// From here on, an unconnected UDP socket is a client's.
         const EPHEMERAL: u16 = 32_768;
+        if !self.is_running()? {
+            return Ok(Vec::new());
+        }
         let process = process::Process::new(self.pid)?;
         let inodes = Vec::from_iter(process.fd()?.flatten().filter_map(|it| match it.target {
             FDTarget::Socket(inode) => Some(inode),
             _ => None,
         }));
-        let tcp = process.tcp()?.into_iter().chain(process.tcp6().unwrap_or_default());
+        let tcp = procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
         let tcp = tcp.filter(|it| it.state == TcpState::Listen && inodes.contains(&it.inode));
-        let udp = process.udp()?.into_iter().chain(process.udp6().unwrap_or_default());
+        let udp = procfs::net::udp()?.into_iter().chain(procfs::net::udp6().unwrap_or_default());
         let udp = udp.filter(|it| it.remote_address.port() == 0 && inodes.contains(&it.inode));
         let udp = udp.map(|it| ("udp", it.local_address.port())).filter(|it| it.1 < EPHEMERAL);
         Ok(tcp.map(|it| ("tcp", it.local_address.port())).chain(udp).collect())

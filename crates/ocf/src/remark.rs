@@ -126,14 +126,8 @@ fn started_at_boot(etc: &Path, name: &str) -> Option<String> {
     Some(format!("{} starts {name} too: disable it, or set mode=roles", link.path().display()))
 }
 
-/// What the firewall does not cover, according to the daemon's sockets and the kernel.
+/// Only `start` checks that the rules can be protected, and a resource may be older than that check.
 async fn firewall_remark(resource: &str, daemon: &Daemon) -> Option<String> {
-    if let Some(ports) = daemon.unlisted_ports().await.ok().filter(|ports| !ports.is_empty()) {
-        return Some(format!(
-            "a closed node takes writes on {}: add to northbound_ports",
-            ports.join(" ")
-        ));
-    }
     // The table is missing for a moment while it is replaced.
     for _ in 0..3 {
         if !daemon.parameters.rules.strict || has_owned_table(resource).await.unwrap_or(true) {

@@ -9,9 +9,9 @@ mod port;
 mod probe;
 mod state;
 mod tagged;
+pub(crate) mod unlisted;
 mod users;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use confd_ha::{Endpoint, ErrorCode, ErrorKind, Status};
 use rustix::process::Signal;
 use serde::Serialize;
 use tokio::process::Command;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::endpoint::{CONNECT_LIMIT, Recorded};
@@ -31,6 +32,7 @@ pub(crate) use self::state::{DaemonState, Stranger};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::files::read_json;
+use crate::firewall::Ports;
 use crate::flavour::Flavour;
 use crate::log::Log;
 use crate::lookup::Lookups;
@@ -337,13 +339,16 @@ impl Daemon {
             self.set_read_only(!writable).await?;
             self.hook(self.parameters.north_up.as_ref()).await?;
         }
-        self.set_rules(false, self.parameters.rules.strict).await
+        self.set_rules(false, self.parameters.rules.strict).await?;
+        // The next closing then needs only one step.
+        self.find_unlisted_ports().await;
+        Ok(())
     }
 
     /// Uses every configured means, even if one fails.
     pub(crate) async fn close(&self) -> Result<(), Error> {
         let (rules, hook, read_only) = tokio::join!(
-            self.set_rules(true, self.parameters.rules.strict),
+            self.close_ports(),
             self.hook(self.parameters.north_down.as_ref()),
             self.set_read_only(true),
         );
@@ -362,10 +367,37 @@ impl Daemon {
         self.set_rules(false, false).await
     }
 
+    /// The known ports come first, since the search for others takes time.
+    async fn close_ports(&self) -> Result<(), Error> {
+        let holds = self.parameters.rules.strict;
+        self.set_rules(true, holds).await?;
+        if self.find_unlisted_ports().await {
+            self.set_rules(true, holds).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds to the [`client_ports`](Self::client_ports). Returns whether there are new ones.
+    pub(crate) async fn find_unlisted_ports(&self) -> bool {
+        let (parameters, directory) = (self.parameters.clone(), self.run_directory.clone());
+        // This fails if the daemon ends meanwhile. Closing is repeated, so it is no reason to kill one.
+        let found = spawn_blocking(move || unlisted::find(&parameters, &directory)).await;
+        let Ok(Ok(found)) = found else { return false };
+        if !found.is_empty() {
+            self.log.note(format_args!("the daemon listens on {found}: closing a node includes that"));
+        }
+        !found.is_empty()
+    }
+
+    /// The ports that closing the node blocks. `None` without `northbound_ports`.
+    pub(crate) fn client_ports(&self) -> Option<Ports> {
+        Some(self.parameters.ports.as_ref()?.union(&unlisted::remembered(&self.run_directory)))
+    }
+
     async fn set_rules(&self, closed: bool, holds: bool) -> Result<(), Error> {
-        let Some(ports) = &self.parameters.ports else { return Ok(()) };
+        let Some(ports) = self.client_ports() else { return Ok(()) };
         let held_port = holds.then_some(self.parameters.rules.ha_port);
-        firewall::apply(&self.resource, closed.then_some(ports), held_port).await
+        firewall::apply(&self.resource, closed.then_some(&ports), held_port).await
     }
 
     async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
@@ -458,19 +490,6 @@ impl Daemon {
             process.kill().await?;
         }
         Ok(())
-    }
-
-    /// The ports on which the daemon listens, and which closing the node leaves open.
-    pub(crate) async fn unlisted_ports(&self) -> Result<Vec<String>, Error> {
-        let Parameters { ports, north_down, rules, installation, .. } = &self.parameters;
-        let ports = ports.as_ref().filter(|_| north_down.is_none() && !rules.read_only);
-        let Some(ports) = ports else { return Ok(Vec::new()) };
-        let Some(process) = self.process().await? else { return Ok(Vec::new()) };
-        let own = Vec::from_iter(installation.ipc_ports().chain([rules.ha_port]));
-        let open = BTreeSet::from_iter(process.listening_ports()?).into_iter();
-        let open =
-            open.filter(|(protocol, port)| !ports.has(protocol, *port) && !own.contains(port));
-        Ok(open.map(|(protocol, port)| format!("{port}/{protocol}")).collect())
     }
 
     /// Runs a command that talks to the running daemon.

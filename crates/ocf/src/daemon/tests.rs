@@ -47,16 +47,6 @@ async fn a_daemon_whose_queue_is_full_is_not_gone() {
 }
 
 #[tokio::test]
-async fn a_port_that_closing_leaves_open_is_found() {
-    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [listed, other] = listeners.each_ref().map(|it| it.local_addr().unwrap().port());
-    let (daemon, root, _reserved) = daemon(&[("northbound_ports", &listed.to_string())]);
-    let _ipc = UnixListener::bind(root.path().join("ipc")).unwrap();
-    let open = daemon.unlisted_ports().await.unwrap();
-    assert_eq!([listed, other].map(|port| open.contains(&format!("{port}/tcp"))), [false, true]);
-}
-
-#[tokio::test]
 async fn what_a_hook_leaves_may_write_and_is_ended() {
     let _lock = lock_processes();
     let (daemon, root, _reserved) = daemon(&[("after_phase1", "true")]);

@@ -72,6 +72,14 @@ impl Configuration {
         self.0.get("cdb/dbdir").into_iter().flatten().flatten().map(Path::new)
     }
 
+    /// Every value of each leaf that is named `port`, with its path. `None` if it is unknown.
+    pub(crate) fn ports(&self) -> impl Iterator<Item = (&str, Option<u16>)> {
+        let leaves = self.0.iter().filter(|(path, _)| path.ends_with("/port"));
+        leaves.flat_map(|(path, values)| {
+            values.iter().map(|value| (&**path, value.as_ref().and_then(|port| port.parse().ok())))
+        })
+    }
+
     pub(crate) fn flag(&self, path: &str) -> Option<bool> {
         crate::environment::boolean(self.get(path)?)
     }

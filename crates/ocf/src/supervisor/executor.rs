@@ -147,8 +147,9 @@ impl<'a> Executor<'a> {
     async fn protect_rules(&self, closed: bool) {
         let parameters = &self.daemon.parameters;
         if parameters.rules.strict {
-            let closed = parameters.ports.as_ref().filter(|_| closed);
-            self.owned_table.replace(self.resource, closed, Some(parameters.rules.ha_port)).await;
+            let closed = self.daemon.client_ports().filter(|_| closed);
+            let held_port = Some(parameters.rules.ha_port);
+            self.owned_table.replace(self.resource, closed.as_ref(), held_port).await;
         }
     }
 

@@ -69,7 +69,11 @@ impl Supervisor {
                 self.view.check = Check::Due;
                 self.invalidate_status();
             }
-            (Task::Phase2, None) => self.mark(Mark::Phase2, true),
+            (Task::Phase2, None) => {
+                self.mark(Mark::Phase2, true);
+                // The daemon has begun to listen, perhaps on ports that the rules lack.
+                self.view.timers.stop(Timer::Reapply);
+            }
             (Task::Stop | Task::Kill, None) => {
                 self.on_status(DaemonState::Gone);
                 self.mark(Mark::Starting, self.view.is_restarting());

@@ -1,0 +1,137 @@
+//! The ports on which the daemon takes clients, although `northbound_ports` does not list them.
+//!
+//! Each is remembered until the resource is stopped, so that it is closed before a restarted daemon
+//! listens there again.
+
+use std::path::Path;
+
+use super::recorded_process;
+use crate::error::Error;
+use crate::files;
+use crate::firewall::Ports;
+use crate::parameters::Parameters;
+
+const FILE: &str = "unlisted-ports";
+
+/// The ports that have been [found](find) so far.
+pub(crate) fn remembered(run_directory: &Path) -> Ports {
+    let text = files::read(&run_directory.join(FILE)).ok().flatten();
+    text.and_then(|text| text.parse().ok()).unwrap_or_default()
+}
+
+/// Looks at the daemon's sockets, and returns the ports that were not known before. Blocks.
+///
+/// Read-only mode closes every port, so one that is left open for reads stays open.
+pub(super) fn find(parameters: &Parameters, run_directory: &Path) -> Result<Ports, Error> {
+    let mut found = Ports::default();
+    let listed = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only);
+    let (Some(listed), Some(internal), Some(daemon)) =
+        (listed, internal_ports(parameters), recorded_process(run_directory))
+    else {
+        return Ok(found);
+    };
+    let mut known = remembered(run_directory);
+    for (protocol, port) in daemon.listening_ports()? {
+        let is_internal = protocol == "tcp" && internal.contains(&port);
+        if !is_internal && !listed.has(protocol, port) && !known.has(protocol, port) {
+            known.add(protocol, port);
+            found.add(protocol, port);
+        }
+    }
+    if !found.is_empty() {
+        files::replace(&run_directory.join(FILE), known.to_string().as_bytes(), 0o644)?;
+    }
+    Ok(found)
+}
+
+/// Every TCP port that may serve replication or IPC, or `None` if the configuration does not tell.
+pub(crate) fn internal_ports(parameters: &Parameters) -> Option<Vec<u16>> {
+    let Parameters { flavour, installation, rules, has_ha_port, .. } = parameters;
+    if installation.error.is_some() {
+        return None;
+    }
+    let mut ports = vec![rules.ha_port, flavour.port()];
+    ports.extend(installation.ipc_ports());
+    let variable = installation.variables.get(&flavour.ipc_variable("PORT"));
+    ports.extend(variable.and_then(|port| port.parse::<u16>().ok()));
+
+    let settings = &installation.configuration;
+    if !settings.has("ha/port") {
+        ports.push(flavour.ha_port());
+    }
+    let ipc = format!("{}ipc", flavour.command());
+    for (path, port) in settings.ports() {
+        match port {
+            _ if !path.starts_with("ha/") && !path.starts_with(&ipc) => {}
+            Some(port) => ports.push(port),
+            None if path == "ha/port" && *has_ha_port => {}
+            None if path.starts_with(&ipc) && parameters.has_endpoint => {}
+            None => return None,
+        }
+    }
+    Some(ports)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+    use crate::flavour::Flavour;
+    use crate::process::Process;
+
+    /// Which of two ports of this process a daemon with these settings and parameters gets closed.
+    /// `PORT` in either stands for the first one.
+    fn closed(settings: &str, parameter: (&str, &str)) -> [bool; 2] {
+        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let ports = listeners.each_ref().map(|listener| listener.local_addr().unwrap().port());
+        let expand = |text: &str| text.replace("PORT", &ports[0].to_string());
+        let directory = tempfile::tempdir().unwrap();
+        let conf = directory.path().join("ncs.conf");
+        std::fs::write(&conf, format!("<c>{}</c>", expand(settings))).unwrap();
+        let value = expand(parameter.1);
+        let set =
+            [(parameter.0, &*value), ("conf", conf.to_str().unwrap()), ("northbound_ports", "22")];
+        let parameters = Parameters::of_test(Flavour::Nso, &set);
+        let daemon = Process::with_id(std::process::id().try_into().unwrap()).unwrap();
+        files::write_json(&directory.path().join("process"), &daemon).unwrap();
+
+        let found = find(&parameters, directory.path()).unwrap();
+        drop(listeners);
+        let remembered = remembered(directory.path());
+        assert_eq!(found.to_string(), remembered.to_string());
+        ports.map(|port| remembered.has("tcp", port))
+    }
+
+    const NONE: (&str, &str) = ("bootstrap", "n1");
+
+    #[test]
+    fn unlisted_ports_are_found_and_remembered() {
+        assert_eq!(closed("", NONE), [true, true]);
+        assert_eq!(closed("<webui><port>PORT</port></webui>", NONE), [true, true]);
+        assert_eq!(closed("", ("north_down", "true")), [true, true]);
+        assert_eq!(closed("", ("northbound_ports", "PORT")), [false, true]);
+        assert_eq!(closed("", ("read_only", "true")), [false, false]);
+    }
+
+    #[test]
+    fn replication_and_ipc_are_never_closed() {
+        for (settings, parameter) in [
+            ("<ha><port>PORT</port></ha>", NONE),
+            ("<ha><port>PORT</port></ha>", ("ha_port", "4000")),
+            ("<ha><port>${UNSET}</port></ha>", ("ha_port", "PORT")),
+            ("<ha><extra-listen><ip>::1</ip><port>PORT</port></extra-listen></ha>", NONE),
+            ("<ncs-ipc-address><port>PORT</port></ncs-ipc-address>", ("unix", "/run/ipc")),
+            ("", ("addr", "127.0.0.1:PORT")),
+        ] {
+            assert_eq!(closed(settings, parameter), [false, true], "{settings} {parameter:?}");
+        }
+    }
+
+    #[test]
+    fn nothing_is_added_if_the_port_of_replication_is_unknown() {
+        for settings in ["<ha><port>${UNSET}</port></ha>", "<oops"] {
+            assert_eq!(closed(settings, NONE), [false, false], "{settings}");
+        }
+    }
+}
