@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use confd_ha::ErrorCode;
 
-use crate::daemon::DaemonState;
+use crate::daemon::{DaemonState, Mark};
 use crate::report::Report;
 use crate::supervisor::timers::Timer;
 use crate::supervisor::view::{Link, View};
@@ -31,6 +31,15 @@ pub(in crate::supervisor) fn is_unlisted(view: &View) -> bool {
         Link::Following { primary, .. } => *primary == leader.node,
         Link::Inherited | Link::Idle | Link::Unknown => false,
     })
+}
+
+/// Whether the daemon has to join the leader again, because its connection dates from a pause.
+///
+/// An operator may have begun a copy, during which the status can already say secondary. Without a
+/// leader, the database is left as it is: giving it up could let a node with older data be promoted.
+pub(in crate::supervisor) fn is_unproven(view: &View) -> bool {
+    let Link::Following { primary, .. } = &view.secondary.link else { return false };
+    view.has(Mark::Paused) && view.leader().is_some_and(|leader| leader.node == *primary)
 }
 
 /// Whether the daemon was ordered to follow, and the leader's daemon does not list it.

@@ -3,6 +3,7 @@
 use quorate_tests::seeds::Seeds;
 use quorate_tests::thorough::scaled;
 
+use super::administration::BOTH_MODES;
 use super::cases::after;
 use super::confd::Role;
 use super::faults::Kind::{Detach, Manage, Move, Pause, Unplug};
@@ -25,19 +26,19 @@ fn random_faults_break_no_guarantee() {
     });
 }
 
-/// A new supervisor has only the status to judge a join that it has not ordered. This is why the
-/// conformance check `join-status` fails such a daemon.
+/// A new supervisor has only the status to judge a join that it has not ordered.
 #[test]
-fn copy_that_an_operator_has_begun_during_a_pause_is_promoted_only_on_such_a_daemon() {
-    for secondary_during_copy in [false, true] {
-        let setup = Setup { secondary_during_copy, copy: 60_000, ..Setup::NORMAL };
-        let mut world = after(setup, &[(Pause(0), 1, 1000), (Detach, 1, 4000)]);
-        world.follow(1, 0);
-        world.inject_all(&[(1000, (Manage(0), 1)), (20_000, (Move, 1))]);
-        assert_eq!(world.role(1), Some(Role::Copying));
-        world.inject((Unplug, 0));
-        world.run(60_000);
-        assert_eq!(world.primary(), Some(if secondary_during_copy { 1 } else { 2 }));
-        assert_eq!(world.lost().count() > 0, secondary_during_copy);
+fn copy_that_an_operator_has_begun_during_a_pause_is_not_promoted() {
+    for setup in BOTH_MODES {
+        for secondary_during_copy in [false, true] {
+            let setup = Setup { secondary_during_copy, copy: 60_000, ..setup };
+            let mut world = after(setup, &[(Pause(0), 1, 1000), (Detach, 1, 4000)]);
+            world.follow(1, 0);
+            world.inject_all(&[(1000, (Manage(0), 1)), (20_000, (Move, 1))]);
+            assert_eq!(world.role(1), Some(Role::Copying), "{setup:?}");
+            world.inject((Unplug, 0));
+            world.run(60_000);
+            assert_eq!((world.primary(), world.lost().count()), (Some(2), 0), "{setup:?}");
+        }
     }
 }

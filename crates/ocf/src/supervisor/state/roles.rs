@@ -375,6 +375,7 @@ impl Supervisor {
         let Err(code) = result else {
             self.log(format!("in sync with {primary}"));
             self.view.state.outdated = false;
+            self.mark(Mark::Paused, false);
             self.view.secondary.missed = 0;
             self.view.daemon = DaemonState::Secondary(primary.clone());
             self.set_link(Link::Following { primary, epoch, handover: false });
@@ -431,6 +432,10 @@ impl Supervisor {
 
     pub(super) fn follow(&mut self) {
         let epoch = self.view.ledger().map_or(0, |ledger| ledger.epoch);
+        if secondary::is_unproven(&self.view) {
+            self.view.state.outdated = true;
+            self.set_link(Link::Unknown);
+        }
         self.confirm_link(epoch);
         let is_unlisted = secondary::is_unlisted(&self.view);
         self.view.timers.track(Timer::Unlisted, is_unlisted);
