@@ -5,16 +5,20 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use confd_ha::Endpoint;
+use confd_ha::{Builder, Endpoint};
 
 use super::users::Users;
-use super::{Stranger, endpoint};
+use super::{Stranger, endpoint, orders, recorded_process};
 use crate::error::Error;
 use crate::installation;
 use crate::log::Log;
 use crate::parameters::Parameters;
 use crate::process::Process;
+
+/// Ending a daemon may be what closes the node, and waits for the handshake.
+const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Tells the daemon from a stranger at the guessed socket.
 #[derive(Clone, Debug)]
@@ -22,6 +26,7 @@ pub(crate) struct Guess {
     pub(super) socket: Endpoint,
     /// The daemon's other endpoints.
     ports: Vec<Endpoint>,
+    builder: Builder,
     pub(crate) users: Users,
     /// The parameter `user` is set.
     has_user: bool,
@@ -46,6 +51,7 @@ impl Guess {
         let ports = installation.endpoints.iter().filter(|endpoint| **endpoint != socket);
         Some(Self {
             ports: ports.cloned().collect(),
+            builder: orders::builder(parameters).connect_timeout(HANDSHAKE_LIMIT),
             socket,
             users: Users::new(parameters, run_directory, tag),
             has_user: parameters.has_user,
@@ -93,7 +99,7 @@ impl Guess {
     /// Succeeds if this user, which was not admitted, cannot be the daemon, so that the socket counts
     /// as absent.
     ///
-    /// That is so beside an open TCP port, and if the agent starts the daemon as another user. The
+    /// That is so if the daemon has a TCP port, and if the agent starts the daemon as another user. The
     /// latter needs the vendor's command, sources that agree on the user, a name that resolves, and
     /// files that can be read.
     pub(crate) async fn rule_out(&self, uid: u32) -> Result<(), Error> {
@@ -122,10 +128,10 @@ impl Guess {
         Error::Stranger(Stranger { uid, has_user: self.has_user })
     }
 
-    /// Whether a TCP port is open beside this user's socket. The finding has to outlast a daemon that
-    /// the agent ends or restarts.
+    /// Whether the daemon has a TCP port beside this user's socket. The finding has to outlast a daemon
+    /// that the agent ends or restarts.
     pub(super) async fn record_if_beside_tcp(&self, uid: u32) -> bool {
-        let is_beside_tcp = self.has_open_port().await;
+        let is_beside_tcp = self.has_port().await;
         if is_beside_tcp {
             let _not_kept = File::create(self.beside_tcp(uid));
         }
@@ -136,12 +142,27 @@ impl Guess {
         self.run_directory.join(format!("stranger-{uid}-beside-tcp"))
     }
 
-    async fn has_open_port(&self) -> bool {
+    /// Any program can have NSO's port, as ConfD's replication does.
+    async fn has_port(&self) -> bool {
         for port in &self.ports {
-            if !endpoint::is_absent(port).await {
+            if self.is_held_by_daemon(port) || self.completes_handshake(port).await {
                 return true;
             }
         }
         false
+    }
+
+    /// The daemon that the agent manages may hang.
+    fn is_held_by_daemon(&self, port: &Endpoint) -> bool {
+        let Endpoint::Tcp { host, port } = port else { return false };
+        recorded_process(&self.run_directory).is_some_and(|daemon| {
+            Process::listening_at(host, *port).is_ok_and(|listener| listener == Some(daemon))
+        })
+    }
+
+    /// A subscription needs no token, and leaves the HA socket to whoever has it.
+    async fn completes_handshake(&self, port: &Endpoint) -> bool {
+        let Ok(events) = self.builder.clone().endpoint(port.clone()).events() else { return false };
+        Box::pin(events.once().subscribe()).await.is_ok()
     }
 }

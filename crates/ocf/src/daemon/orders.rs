@@ -47,6 +47,14 @@ pub(crate) fn token(parameters: &Parameters) -> Result<Token, Error> {
     }
 }
 
+/// The settings of every connection to the daemon, other than its endpoint.
+pub(super) fn builder(parameters: &Parameters) -> Builder {
+    let Parameters { flavour, installation, order_timeout, .. } = parameters;
+    let builder = Client::builder().connect_timeout(*order_timeout).call_timeout(*order_timeout);
+    let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
+    installation.access_file.iter().fold(builder, Builder::access_file)
+}
+
 /// The user that listens at the guessed socket, if the client has refused it.
 fn rejected_listener(error: &confd_ha::Error) -> Option<u32> {
     error.needed_uids()?.first().copied()
@@ -120,12 +128,7 @@ impl Orders {
     }
 
     fn builder(&self, endpoint: &Endpoint, protocol: Option<ProtocolVersion>) -> Builder {
-        let Parameters { flavour, installation, order_timeout, .. } = &self.parameters;
-        let builder =
-            Client::builder().connect_timeout(*order_timeout).call_timeout(*order_timeout);
-        let builder = if *flavour == Flavour::Nso { builder.nso() } else { builder };
-        let builder = installation.access_file.iter().fold(builder, Builder::access_file);
-        let builder = protocol.into_iter().fold(builder, Builder::protocol);
+        let builder = protocol.into_iter().fold(builder(&self.parameters), Builder::protocol);
         builder.bad_version(BadVersion::Fail).endpoint(endpoint.clone())
     }
 

@@ -29,6 +29,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -317,24 +318,22 @@ async fn the_run_directory_opens_whole() {
     assert!(daemon(fake.tcp_addr().map(|it| it.to_string())).status().await.is_ok());
 }
 
-/// The check of the default socket, for an NSO that `start_command` starts as `user`. Its TCP port
-/// refuses connections until the returned socket listens.
-fn guess(root: &TempDir, user: Option<&str>) -> (Guess, TcpSocket) {
-    let port = TcpSocket::new_v4().unwrap();
-    port.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+/// The check of the default socket, for an NSO that `start_command` starts as `user`.
+fn guess(root: &TempDir, user: Option<&str>, port: SocketAddr) -> Guess {
     let mut parameters = nso(root, None).parameters;
     parameters.start = Some(vec!["launch".to_owned()]);
     parameters.installation.user = user.map(str::to_owned);
-    parameters.installation.endpoints =
-        vec![Endpoint::localhost(port.local_addr().unwrap().port())];
+    parameters.installation.endpoints = vec![Endpoint::localhost(port.port())];
     let directory = root.path().join("quorate-app");
-    (Guess::new(&parameters, &directory, "", &Log::discarding()).unwrap(), port)
+    Guess::new(&parameters, &directory, "", &Log::discarding()).unwrap()
 }
 
 #[tokio::test]
 async fn the_users_and_strangers_of_the_default_socket_keep_their_meaning() {
     let root = copy("1a910f1a", &[("run", "quorate-app")]);
-    let (guess, _closed) = guess(&root, None);
+    let closed = TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let guess = guess(&root, None, closed.local_addr().unwrap());
     assert_eq!(BTreeSet::from_iter(guess.users.known()), [0, 1].into());
     assert!(guess.rule_out(65534).await.is_ok(), "it was seen beside the TCP port");
     fs::remove_file(root.path().join("quorate-app/stranger-65534-beside-tcp")).unwrap();
@@ -349,8 +348,8 @@ async fn the_users_and_strangers_of_the_default_socket_are_written_alike() {
         files.map(|file| (file.file_name(), fs::read_to_string(file.path()).unwrap())).collect()
     };
     let root = tempfile::tempdir().unwrap();
-    let (guess, port) = guess(&root, Some("1"));
-    let _open = port.listen(1).unwrap();
+    let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
+    let guess = guess(&root, Some("1"), daemon.tcp_addr().unwrap());
     guess.users.remember_user();
     guess.rule_out(65534).await.unwrap();
     let released = contents(&Path::new(FILES).join("1a910f1a/run"));
