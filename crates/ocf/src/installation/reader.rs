@@ -88,7 +88,8 @@ impl<'a> Reader<'a> {
         let settings = self.settings(&conf);
         let work_dir = self.work_dir(&conf, &settings);
         let database = self.database(&settings, work_dir.as_deref());
-        let shown = self.choose("user", [database.sample().and_then(owner)]);
+        let sample = database.sample().filter(|sample| self.doubt_about(sample).is_none());
+        let shown = self.choose("user", [sample.and_then(owner)]);
         let named = self.named_user(&conf).map(|(user, _)| user);
         shown.into_iter().chain(named).filter(|user| !is_root(user)).collect()
     }
@@ -189,9 +190,10 @@ impl<'a> Reader<'a> {
         named: Candidate<String>,
         database: &Database,
     ) -> (Option<String>, Option<String>) {
-        let of_data = database.sample().and_then(owner);
-        let is_derived = self.is_ours() && (self.parameter)("user").is_none();
-        let conflict = of_data.as_ref().zip(named.as_ref()).filter(|_| is_derived);
+        let sample = database.sample();
+        let doubt = sample.as_deref().and_then(|sample| self.doubt_about(sample));
+        let of_data = sample.and_then(owner);
+        let conflict = of_data.as_ref().zip(named.as_ref()).filter(|_| self.derives_user());
         let conflict = conflict.filter(|((owner, _), (user, _))| match uid(user) {
             Some(uid) => uid != *owner,
             None => is_root(owner),
@@ -202,7 +204,32 @@ impl<'a> Reader<'a> {
             )
         });
         let of_data = of_data.filter(|(owner, _)| conflict.is_none() || !is_root(owner));
+        let of_data = of_data.filter(|_| doubt.is_none());
+        let conflict = conflict.or_else(|| doubt.filter(|_| named.is_none()));
         (self.choose("user", [of_data, named]), conflict)
+    }
+
+    /// Whether the agent starts the daemon as a user that the installation has to show.
+    fn derives_user(&self) -> bool {
+        self.is_ours() && (self.parameter)("user").is_none()
+    }
+
+    /// Why the daemon must not be started as the owner of `sample`: any user may have created that
+    /// file, or a directory above it.
+    fn doubt_about(&self, sample: &Path) -> Option<String> {
+        const WRITABLE_BY_OTHERS: u32 = 0o022;
+        let uid = sample.metadata().ok().filter(|_| self.derives_user())?.uid();
+        let is_shared = |directory: &&Path| {
+            let found = directory.metadata();
+            found.is_ok_and(|found| found.uid() != uid && found.mode() & WRITABLE_BY_OTHERS != 0)
+        };
+        let owned = sample.ancestors().filter(|path| path.metadata().is_ok_and(|found| found.uid() == uid));
+        let shared = owned.filter_map(Path::parent).find(is_shared)?;
+        Some(format!(
+            "set the parameter user: uid {uid} owns {}, but other users can write to {}",
+            sample.display(),
+            shared.display()
+        ))
     }
 
     fn endpoints(&mut self, settings: &Configuration, work_dir: Option<&Path>) -> Vec<Endpoint> {
