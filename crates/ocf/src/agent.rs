@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
-use crate::database::Moment;
+use crate::database::{Database, Moment};
 use crate::durability::Needs;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
@@ -77,7 +77,7 @@ impl Agent {
         if !running.is_ok_and(|outcome| outcome.code.is_running()) {
             self.prepare().await?;
         }
-        match self.supervisor.ask(&Request::Start, self.remaining()).await {
+        let outcome = match self.supervisor.ask(&Request::Start, self.remaining()).await {
             Err(NoAnswer::Late) if self.has(Mark::Starting) => {
                 self.supervisor.kill().await?;
                 if self.daemon.parameters.rules.managed {
@@ -85,11 +85,32 @@ impl Agent {
                 }
                 self.daemon.marks.reset();
                 let what = "the start of the daemon".to_owned();
-                Err(Error::Timeout { what, limit: self.environment.time() })
+                return Err(Error::Timeout { what, limit: self.environment.time() });
             }
-            Err(NoAnswer::Late) => Ok(Code::Success.into()),
-            answer => Ok(answer?),
+            Err(NoAnswer::Late) => Code::Success.into(),
+            answer => answer?,
+        };
+        if outcome.code == Code::Success && self.is_database_missing().await {
+            return Err(Error::NoDatabase);
         }
+        Ok(outcome)
+    }
+
+    /// Whether the daemon has started, and nothing shows where it keeps its data. The agent would not
+    /// notice their loss.
+    async fn is_database_missing(&self) -> bool {
+        let installation = &self.daemon.parameters.installation;
+        let Database { parameter, volatile, .. } = &installation.database;
+        // A daemon may create its files only with the first write.
+        let is_named = parameter.as_ref().is_some_and(|directory| directory.is_dir());
+        if *volatile || is_named || self.has(Mark::Starting) {
+            return false;
+        }
+        if self.store.locates(&installation.database) {
+            return false;
+        }
+        let process = self.daemon.process().await.ok().flatten();
+        !self.store.locates(&installation.database_of(process))
     }
 
     /// Brings the node into a known state, and starts a supervisor, which starts the daemon or,
@@ -98,7 +119,11 @@ impl Agent {
         let Daemon { parameters, marks, .. } = &self.daemon;
         // The supervisor could only log these errors.
         let address = parameters.ha_address.as_deref();
-        TopologyReader::default().read(&self.environment.node, address).await?;
+        let mut topology = TopologyReader::new(&self.environment.run_directory);
+        topology.read(&self.environment.node, address).await?;
+        if !topology.has_counted() {
+            return Err(Error::UncertainNodes);
+        }
         self.store.inherit(&parameters.installation.database)?;
         self.store.load()?;
         self.supervisor.kill().await?;

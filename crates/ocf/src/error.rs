@@ -43,6 +43,12 @@ pub(crate) enum Error {
     NoAddress(String),
     #[error("corosync.conf has neither a node list nor quorum.expected_votes")]
     NoNodes,
+    #[error(
+        "corosync has refused its last reload, so its nodes are unknown: reload a valid corosync.conf"
+    )]
+    UncertainNodes,
+    #[error("the database directory is not found, so a blank database could be promoted: set db_dir")]
+    NoDatabase,
     #[error("ha_address {0} does not resolve to an address that other nodes can reach")]
     BadAddress(String),
     #[error("cannot inspect processes: {0}")]

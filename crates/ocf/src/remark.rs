@@ -78,7 +78,7 @@ fn remark(environment: &Environment, parameters: &Parameters, store: &Store) -> 
     let problem = if !environment.is_notified {
         "the primary is not notified of fenced nodes: set notify=true for the clone"
     } else if !parameters.rules.volatile && !store.locates(&parameters.installation.database) {
-        "the database directory is not found, so a blank database could be promoted: set db_dir"
+        return Some(Error::NoDatabase.to_string());
     } else if parameters.start.iter().flatten().any(|word| word == "--heart") {
         "start_command has --heart, which restarts a daemon that the agent has killed"
     } else {

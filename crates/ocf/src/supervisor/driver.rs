@@ -19,6 +19,7 @@ use super::rpc::{self, Call};
 use super::sources::Sources;
 use super::state::Supervisor;
 use super::timers::Now;
+use super::topology::TopologyReader;
 use crate::daemon::{Daemon, Mark, Note};
 use crate::environment::Environment;
 use crate::error::Error;
@@ -58,7 +59,8 @@ pub(crate) async fn run(
     let orders = daemon.orders.clone();
     tokio::spawn(sources.clone().daemon(orders, answers.subscribe(), renewals.subscribe()));
     tokio::spawn(sources.clone().quorum());
-    tokio::spawn(sources.clone().topology(me.clone(), daemon.parameters.ha_address.clone()));
+    let reader = TopologyReader::new(&environment.run_directory);
+    tokio::spawn(sources.clone().topology(reader, me.clone(), daemon.parameters.ha_address.clone()));
     tokio::spawn(sources.group(format!("quorate-{}", environment.resource), reports));
 
     let executor = Executor::new(environment, daemon, store, log);

@@ -126,8 +126,7 @@ impl Sources {
         }
     }
 
-    pub(super) async fn topology(self, node: String, address: Option<String>) {
-        let mut reader = TopologyReader::default();
+    pub(super) async fn topology(self, mut reader: TopologyReader, node: String, address: Option<String>) {
         loop {
             let logged = reader.warning;
             let topology = reader.read(&node, address.as_deref()).await;

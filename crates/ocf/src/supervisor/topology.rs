@@ -1,23 +1,48 @@
 //! Reads the [`Topology`] from cmap.
 
 use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use corosync_cmap::node_list::NodeListReader;
+use corosync_cmap::node_list::{NodeList, NodeListReader};
 use corosync_cmap::{Client, Node};
+use serde::{Deserialize, Serialize};
 use tokio::net::lookup_host;
 
 use super::protocol::Topology;
 use crate::error::Error;
+use crate::files;
 
-#[derive(Default)]
+/// The expected votes that a file or an operator has set. A refused reload leaves them alone.
+const EXPECTED_VOTES: &str = "runtime.votequorum.ev_barrier";
+
 pub(crate) struct TopologyReader {
     node_list: NodeListReader,
+    /// The file with the last [`Census`].
+    census: PathBuf,
     /// What the last read has to say about a refused reload.
     pub(super) warning: Option<&'static str>,
 }
 
+/// The last count of the nodes that was certain. It outlasts a supervisor, whose successor may find
+/// only what a refused reload has left of the list.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct Census {
+    nodes: usize,
+    expected_votes: Option<u32>,
+}
+
 impl TopologyReader {
+    pub(crate) fn new(run_directory: &Path) -> Self {
+        let census = run_directory.join("nodes");
+        Self { node_list: NodeListReader::default(), census, warning: None }
+    }
+
+    /// Whether the nodes have been counted for certain since the resource was last stopped.
+    pub(crate) fn has_counted(&self) -> bool {
+        self.census.exists()
+    }
+
     /// Reads corosync's configuration. Without `address`, the node's first link is its HA address.
     pub(crate) async fn read(
         &mut self,
@@ -25,6 +50,7 @@ impl TopologyReader {
         address: Option<&str>,
     ) -> Result<Topology, Error> {
         let client = Client::connect().await?;
+        let expected_votes = client.find(EXPECTED_VOTES).await?;
         let list = self.node_list.read(&client).await?;
         self.warning = list.warning();
         let mut detection = Duration::ZERO;
@@ -50,12 +76,28 @@ impl TopologyReader {
                 found.ok_or_else(unknown)?.ip().to_string()
             }
         };
+        Ok(Topology { address, nodes: self.count(&list, expected_votes)?, detection })
+    }
+
+    fn count(&self, list: &NodeList, expected_votes: Option<u32>) -> Result<usize, Error> {
         // A multicast cluster can do without a node list.
-        let nodes = match list.count() {
-            0 => list.expected_votes.ok_or(Error::NoNodes)? as usize,
-            nodes => nodes,
+        let counted = match list.count() {
+            0 => list.expected_votes.map(|votes| votes as usize),
+            nodes => Some(nodes),
         };
-        Ok(Topology { address, nodes, detection })
+        let last = files::read_json::<Census>(&self.census);
+        if let Some(last) = last.filter(|_| list.is_estimate) {
+            // Higher votes mean that a reload since the census may have added a node.
+            let present = list.nodes.iter().filter(|node| node.position.is_some() || node.is_member());
+            let has_grown = expected_votes > last.expected_votes;
+            let least = if has_grown { counted.unwrap_or(0) } else { present.count() };
+            return Ok(last.nodes.max(least));
+        }
+        let census = Census { nodes: counted.ok_or(Error::NoNodes)?, expected_votes };
+        if !list.is_estimate && last != Some(census) {
+            let _not_kept = files::write_json(&self.census, &census);
+        }
+        Ok(census.nodes)
     }
 }
 
@@ -72,6 +114,35 @@ fn first_link(node: &Node) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A list with these configured nodes, and those that are only known as former members.
+    fn list(configured: u32, former: u32, is_estimate: bool) -> NodeList {
+        let node = |index: u32| {
+            let mut node = Node::default();
+            node.id = (index + 1).into();
+            node.position = (index < configured).then_some(index);
+            node
+        };
+        let mut list = NodeList::default();
+        list.nodes = (0..configured + former).map(node).collect();
+        list.is_estimate = is_estimate;
+        list
+    }
+
+    #[test]
+    fn a_new_supervisor_counts_as_its_predecessor_after_a_refused_reload() {
+        let directory = tempfile::tempdir().unwrap();
+        let count = |list: NodeList, votes| {
+            TopologyReader::new(directory.path()).count(&list, Some(votes)).unwrap()
+        };
+        assert_eq!(count(list(2, 3, true), 3), 5, "there is only the estimate");
+        assert!(!TopologyReader::new(directory.path()).has_counted());
+        assert_eq!(count(list(3, 0, false), 3), 3);
+        assert_eq!(count(list(2, 0, true), 2), 3, "the deleted node was never seen");
+        assert_eq!(count(list(3, 4, true), 3), 3, "four nodes were removed properly");
+        assert_eq!(count(list(4, 0, true), 3), 4, "a node without votes was added");
+        assert_eq!(count(list(3, 1, true), 4), 4, "a node was added, and then deleted");
+    }
 
     #[test]
     fn the_address_in_use_stands_in_for_a_deleted_one() {
