@@ -121,7 +121,7 @@ impl Agent {
         let address = parameters.ha_address.as_deref();
         let mut topology = TopologyReader::new(&self.environment.run_directory);
         topology.read(&self.environment.node, address).await?;
-        if !topology.has_counted() {
+        if topology.has_estimated {
             return Err(Error::UncertainNodes);
         }
         self.store.inherit(&parameters.installation.database)?;

@@ -49,8 +49,9 @@ impl Needs {
 
     /// Why a start is refused, with both ways out.
     pub(crate) fn refusal(&self) -> Option<String> {
-        (!self.are_met())
-            .then(|| format!("strict durability needs {self}: provide that, or set durability=normal"))
+        (!self.are_met()).then(|| {
+            format!("strict durability needs {self}: provide that, or set durability=normal")
+        })
     }
 }
 

@@ -47,7 +47,9 @@ pub(crate) enum Error {
         "corosync has refused its last reload, so its nodes are unknown: reload a valid corosync.conf"
     )]
     UncertainNodes,
-    #[error("the database directory is not found, so a blank database could be promoted: set db_dir")]
+    #[error(
+        "the database directory is not found, so a blank database could be promoted: set db_dir"
+    )]
     NoDatabase,
     #[error("ha_address {0} does not resolve to an address that other nodes can reach")]
     BadAddress(String),

@@ -252,7 +252,11 @@ mod tests {
             ("PT5S", "", "northbound_ports and a tick timeout of PT0S"),
             ("PT5S", "northbound_ports=830", "a tick timeout of PT0S"),
             ("PT0S", "northbound_ports=830 on_no_primary=ignore", "on_no_primary=close-north"),
-            ("PT0S", "northbound_ports=830 mode=roles conf=/nope", "the configuration /nope, or conf"),
+            (
+                "PT0S",
+                "northbound_ports=830 mode=roles conf=/nope",
+                "the configuration /nope, or conf",
+            ),
         ] {
             let ha = format!("<enabled>true</enabled><tick-timeout>{tick}</tick-timeout>");
             fs::write(&conf, format!("<c><ha>{ha}</ha></c>")).unwrap();

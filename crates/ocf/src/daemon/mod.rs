@@ -340,8 +340,10 @@ impl Daemon {
             self.hook(self.parameters.north_up.as_ref()).await?;
         }
         self.set_rules(false, self.parameters.rules.strict).await?;
-        // The next closing then needs only one step.
-        self.find_unlisted_ports().await;
+        if self.marks.has(Mark::Open) {
+            // The next closing then needs only one step.
+            self.find_unlisted_ports().await;
+        }
         Ok(())
     }
 
@@ -378,13 +380,14 @@ impl Daemon {
     }
 
     /// Adds to the [`client_ports`](Self::client_ports). Returns whether there are new ones.
-    pub(crate) async fn find_unlisted_ports(&self) -> bool {
+    async fn find_unlisted_ports(&self) -> bool {
         let (parameters, directory) = (self.parameters.clone(), self.run_directory.clone());
         // This fails if the daemon ends meanwhile. Closing is repeated, so it is no reason to kill one.
         let found = spawn_blocking(move || unlisted::find(&parameters, &directory)).await;
         let Ok(Ok(found)) = found else { return false };
         if !found.is_empty() {
-            self.log.note(format_args!("the daemon listens on {found}: closing a node includes that"));
+            self.log
+                .note(format_args!("the daemon listens on {found}: closing a node includes that"));
         }
         !found.is_empty()
     }

@@ -45,7 +45,7 @@ pub(super) fn find(parameters: &Parameters, run_directory: &Path) -> Result<Port
 }
 
 /// Every TCP port that may serve replication or IPC, or `None` if the configuration does not tell.
-pub(crate) fn internal_ports(parameters: &Parameters) -> Option<Vec<u16>> {
+fn internal_ports(parameters: &Parameters) -> Option<Vec<u16>> {
     let Parameters { flavour, installation, rules, has_ha_port, .. } = parameters;
     if installation.error.is_some() {
         return None;

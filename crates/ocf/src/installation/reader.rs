@@ -223,7 +223,8 @@ impl<'a> Reader<'a> {
             let found = directory.metadata();
             found.is_ok_and(|found| found.uid() != uid && found.mode() & WRITABLE_BY_OTHERS != 0)
         };
-        let owned = sample.ancestors().filter(|path| path.metadata().is_ok_and(|found| found.uid() == uid));
+        let owned =
+            sample.ancestors().filter(|path| path.metadata().is_ok_and(|found| found.uid() == uid));
         let shared = owned.filter_map(Path::parent).find(is_shared)?;
         Some(format!(
             "set the parameter user: uid {uid} owns {}, but other users can write to {}",

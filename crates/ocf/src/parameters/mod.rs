@@ -191,7 +191,8 @@ impl Parameters {
     fn contradiction(&self) -> Option<Outcome> {
         let rules = &self.rules;
         if rules.gate == Gate::None && !rules.stays_open {
-            let problem = "is roles: set north_down or northbound_ports, or on_no_primary to ignore";
+            let problem =
+                "is roles: set north_down or northbound_ports, or on_no_primary to ignore";
             Some(wrong("mode", problem))
         } else if rules.min_in_sync_closes && rules.gate != Gate::Firewall {
             Some(wrong("min_in_sync_action", "is close-north: set north_down or northbound_ports"))

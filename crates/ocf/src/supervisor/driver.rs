@@ -60,7 +60,11 @@ pub(crate) async fn run(
     tokio::spawn(sources.clone().daemon(orders, answers.subscribe(), renewals.subscribe()));
     tokio::spawn(sources.clone().quorum());
     let reader = TopologyReader::new(&environment.run_directory);
-    tokio::spawn(sources.clone().topology(reader, me.clone(), daemon.parameters.ha_address.clone()));
+    tokio::spawn(sources.clone().topology(
+        reader,
+        me.clone(),
+        daemon.parameters.ha_address.clone(),
+    ));
     tokio::spawn(sources.group(format!("quorate-{}", environment.resource), reports));
 
     let executor = Executor::new(environment, daemon, store, log);

@@ -126,7 +126,12 @@ impl Sources {
         }
     }
 
-    pub(super) async fn topology(self, mut reader: TopologyReader, node: String, address: Option<String>) {
+    pub(super) async fn topology(
+        self,
+        mut reader: TopologyReader,
+        node: String,
+        address: Option<String>,
+    ) {
         loop {
             let logged = reader.warning;
             let topology = reader.read(&node, address.as_deref()).await;

@@ -22,6 +22,8 @@ pub(crate) struct TopologyReader {
     census: PathBuf,
     /// What the last read has to say about a refused reload.
     pub(super) warning: Option<&'static str>,
+    /// Whether the last read has had to estimate the nodes.
+    pub(crate) has_estimated: bool,
 }
 
 /// The last count of the nodes that was certain. It outlasts a supervisor, whose successor may find
@@ -35,12 +37,7 @@ struct Census {
 impl TopologyReader {
     pub(crate) fn new(run_directory: &Path) -> Self {
         let census = run_directory.join("nodes");
-        Self { node_list: NodeListReader::default(), census, warning: None }
-    }
-
-    /// Whether the nodes have been counted for certain since the resource was last stopped.
-    pub(crate) fn has_counted(&self) -> bool {
-        self.census.exists()
+        Self { node_list: NodeListReader::default(), census, warning: None, has_estimated: false }
     }
 
     /// Reads corosync's configuration. Without `address`, the node's first link is its HA address.
@@ -79,25 +76,28 @@ impl TopologyReader {
         Ok(Topology { address, nodes: self.count(&list, expected_votes)?, detection })
     }
 
-    fn count(&self, list: &NodeList, expected_votes: Option<u32>) -> Result<usize, Error> {
-        // A multicast cluster can do without a node list.
-        let counted = match list.count() {
-            0 => list.expected_votes.map(|votes| votes as usize),
-            nodes => Some(nodes),
-        };
+    fn count(&mut self, list: &NodeList, expected_votes: Option<u32>) -> Result<usize, Error> {
         let last = files::read_json::<Census>(&self.census);
-        if let Some(last) = last.filter(|_| list.is_estimate) {
-            // Higher votes mean that a reload since the census may have added a node.
-            let present = list.nodes.iter().filter(|node| node.position.is_some() || node.is_member());
-            let has_grown = expected_votes > last.expected_votes;
-            let least = if has_grown { counted.unwrap_or(0) } else { present.count() };
-            return Ok(last.nodes.max(least));
+        // Higher votes mean that a reload since the census may have added a node.
+        let valid = last.filter(|last| list.is_estimate && expected_votes <= last.expected_votes);
+        self.has_estimated = list.is_estimate && valid.is_none();
+        if let Some(census) = valid {
+            let is_present = |node: &&Node| node.position.is_some() || node.is_member();
+            return Ok(census.nodes.max(list.nodes.iter().filter(is_present).count()));
         }
-        let census = Census { nodes: counted.ok_or(Error::NoNodes)?, expected_votes };
-        if !list.is_estimate && last != Some(census) {
+        // A multicast cluster can do without a node list.
+        let nodes = match list.count() {
+            0 => list.expected_votes.ok_or(Error::NoNodes)? as usize,
+            nodes => nodes,
+        };
+        if list.is_estimate {
+            return Ok(last.map_or(nodes, |last| last.nodes.max(nodes)));
+        }
+        let census = Census { nodes, expected_votes };
+        if last != Some(census) {
             let _not_kept = files::write_json(&self.census, &census);
         }
-        Ok(census.nodes)
+        Ok(nodes)
     }
 }
 
@@ -133,15 +133,15 @@ mod tests {
     fn a_new_supervisor_counts_as_its_predecessor_after_a_refused_reload() {
         let directory = tempfile::tempdir().unwrap();
         let count = |list: NodeList, votes| {
-            TopologyReader::new(directory.path()).count(&list, Some(votes)).unwrap()
+            let mut reader = TopologyReader::new(directory.path());
+            (reader.count(&list, Some(votes)).unwrap(), reader.has_estimated)
         };
-        assert_eq!(count(list(2, 3, true), 3), 5, "there is only the estimate");
-        assert!(!TopologyReader::new(directory.path()).has_counted());
-        assert_eq!(count(list(3, 0, false), 3), 3);
-        assert_eq!(count(list(2, 0, true), 2), 3, "the deleted node was never seen");
-        assert_eq!(count(list(3, 4, true), 3), 3, "four nodes were removed properly");
-        assert_eq!(count(list(4, 0, true), 3), 4, "a node without votes was added");
-        assert_eq!(count(list(3, 1, true), 4), 4, "a node was added, and then deleted");
+        assert_eq!(count(list(2, 3, true), 3), (5, true), "there is no census");
+        assert_eq!(count(list(3, 0, false), 3), (3, false));
+        assert_eq!(count(list(2, 0, true), 2), (3, false), "the deleted node was never seen");
+        assert_eq!(count(list(3, 4, true), 3), (3, false), "four nodes were removed properly");
+        assert_eq!(count(list(4, 0, true), 3), (4, false), "a node without votes was added");
+        assert_eq!(count(list(3, 1, true), 4), (4, true), "a node was added, and then deleted");
     }
 
     #[test]

@@ -508,7 +508,8 @@ fn a_subscription_that_fails_is_reported() {
 #[test]
 fn a_new_primary_waits_for_an_in_sync_node_that_cannot_subscribe_yet() {
     let faults = [(RefuseEvents, 1, 0), (Crash, 1, 0), (Unplug, 0, 11_000)];
-    let mut world = after(Setup { fencing: 200, ..Setup::STRICT }, &faults);
+    // The daemon of n1 has to run again before n2 is promoted.
+    let mut world = after(Setup { fencing: 200, launch: 0, ..Setup::STRICT }, &faults);
     assert!(world.primary() == Some(2) && !world.takes_writes());
     world.hosts[1].outside.refuses_events = false;
     assert!(world.time_to_replace(0) < PROMOTION);
