@@ -138,7 +138,8 @@ fn wait_for_qnetd_interrupts_the_winner_only_without_max_undecided() {
         notify.wait_for("quorum", |line| line["quorate"] == "yes");
         notify
     };
-    let mut patient = notify(0, " --max-undecided 1min");
+    // On a busy machine, the default age of the token can expire just before the ring forms.
+    let mut patient = notify(0, " --max-undecided 1min --max-age 1min");
     let mut winner = notify(0, "");
     let mut loser = notify(1, "");
     cluster.network.cut(2);
