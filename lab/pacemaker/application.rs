@@ -18,14 +18,15 @@ use crate::node::Node;
 pub(crate) enum Application {
     /// `ocf:pacemaker:Stateful`, which does nothing but have a role: what Pacemaker itself needs.
     Stateful,
-    /// `ocf:quorate:confd`, with a double of ConfD and a firewall that closes its north side.
+    /// `ocf:quorate:confd`, with a double of ConfD, a firewall that closes its north side, and
+    /// `durability=normal`.
     Confd,
     /// The same without the firewall: the agent closes the north side by a restart.
     Bare,
     /// The same where the node itself starts ConfD (`mode=roles`), and a primary without secondaries is
     /// closed.
     Service,
-    /// With `durability=strict`.
+    /// With the default durability, which is strict.
     Strict,
     /// With the database format `on-demand-v1`.
     OnDemand,
@@ -33,17 +34,19 @@ pub(crate) enum Application {
     ShortTicks,
     /// With the previous release's agent, until a scenario upgrades it.
     Released,
-    /// `ocf:quorate:nso` on a system install, with only `token_file` and `bootstrap`.
+    /// `ocf:quorate:nso` on a system install, with only `token_file`, `bootstrap` and `durability=normal`.
     Nso,
     /// The same with `read_only=true`.
     NsoReadOnly,
+    /// The same install with the default durability, and `northbound_ports`.
+    NsoStrict,
 }
 
 impl fmt::Display for Application {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Stateful => "Stateful",
-            Self::Confd => "ConfD",
+            Self::Confd => "ConfD, normal",
             Self::Bare => "ConfD without a firewall",
             Self::Service => "ConfD as a service",
             Self::Strict => "ConfD, strict",
@@ -52,6 +55,7 @@ impl fmt::Display for Application {
             Self::Released => "ConfD with the released agent",
             Self::Nso => "NSO",
             Self::NsoReadOnly => "NSO, read-only",
+            Self::NsoStrict => "NSO, strict",
         })
     }
 }
@@ -80,6 +84,7 @@ impl Application {
             Self::Released => "confd-released",
             Self::Nso => "nso",
             Self::NsoReadOnly => "nso-read-only",
+            Self::NsoStrict => "nso-strict",
         }
     }
 
@@ -104,7 +109,9 @@ impl Application {
             return None;
         }
         let json = match self {
-            Self::Nso | Self::NsoReadOnly => crate::faults::nso::tell(node, "read"),
+            Self::Nso | Self::NsoReadOnly | Self::NsoStrict => {
+                crate::faults::nso::tell(node, "read")
+            }
             _ => node.sh("fake-confd tell /var/lib/confd read"),
         };
         let stored: serde_json::Map<_, _> = serde_json::from_str(&json).expect("it is JSON");

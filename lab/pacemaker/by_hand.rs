@@ -35,6 +35,10 @@ pub(crate) fn all(node: Node) {
         database_on_demand,
         daemon_that_another_has_started,
         port_that_is_not_listed,
+        default_durability_without_its_needs,
+        primary_that_is_adopted_with_the_default_durability,
+        firewall_without_owned_tables,
+        database_that_is_not_found,
     ];
     let failures = situations.into_iter().filter(|situation| {
         // Each begins as a new resource.
@@ -45,7 +49,8 @@ pub(crate) fn all(node: Node) {
             cibadmin --delete-all --force --xpath '//transient_attributes//nvpair[contains(@name, \"hand\")]'
             nft flush ruleset"
         ));
-        let agent = Agent { node, parameters: vec![("bootstrap", "n1")], launcher: "" };
+        let parameters = vec![("bootstrap", "n1"), ("durability", "normal")];
+        let agent = Agent { node, parameters, launcher: "" };
         let outcome = catch_unwind(|| {
             situation(&agent);
             // A wrong value is no reason to leave a daemon running.
@@ -481,10 +486,72 @@ fn daemon_that_another_has_started(agent: &Agent<'_>) {
     assert!(status == 1 && reason.contains("has not started"), "{status} {reason}");
 }
 
+/// The port stays closed when a unit closes the node for the daemon's next start.
 fn port_that_is_not_listed(agent: &Agent<'_>) {
-    let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
-    let agent = Agent { launcher, ..agent.with("northbound_ports", "830") };
+    let agent = agent.with("northbound_ports", "830");
     agent.start_as_primary();
-    agent.assert_warns("2022/tcp");
-    assert!(agent.ask("status hand --json").contains("2022/tcp"));
+    wait_until("it is open", || agent.node.is_readable());
+    assert_eq!(agent.call("demote"), (0, String::new()));
+    assert!(!agent.node.is_readable());
+    agent.ask("pause hand");
+    agent.ask("close hand 830");
+    let rules = agent.node.sh("nft list ruleset");
+    let is_closed =
+        ["830", "2022", "4565", "4569"].map(|port| rules.contains(&format!("dport {port} ")));
+    assert_eq!(is_closed, [true, true, false, false], "{rules}");
+}
+
+/// Pacemaker stops the resource on all nodes if a start or a probe returns 6.
+fn default_durability_without_its_needs(agent: &Agent<'_>) {
+    let agent = agent.with("durability", "");
+    assert_eq!(agent.call("monitor"), (7, String::new()));
+    for (launcher, action, expected) in [
+        ("", "start", 5),
+        (ON_THIS_NODE, "validate-all", 5),
+        ("env OCF_CHECK_LEVEL=0", "validate-all", 6),
+    ] {
+        let (status, reason) = Agent { launcher, ..agent.with("mode", "managed") }.call(action);
+        let names_both =
+            reason.contains("northbound_ports") && reason.contains("durability=normal");
+        assert!(status == expected && names_both, "{action}: {status} {reason}");
+    }
+}
+
+/// Its ticks are on, so strict rules would not protect it.
+fn primary_that_is_adopted_with_the_default_durability(agent: &Agent<'_>) {
+    agent.node.sh(&format!(
+        "{CONFD} -c {CONFIGURATION}; quorate confd --token-file /etc/confd.token be-primary n1"
+    ));
+    let launcher = "env OCF_RESKEY_CRM_meta_interval=10000 OCF_RESKEY_CRM_meta_notify=true";
+    let agent = Agent { launcher, ..agent.with("durability", "").with("northbound_ports", "2022") };
+    assert_eq!(agent.call("monitor"), (8, String::new()));
+    agent.assert_warns("the next start will fail");
+    assert!(!agent.node.sh("nft list ruleset").contains("4569"));
+}
+
+/// As an older nftables, it does not know the flag.
+fn firewall_without_owned_tables(agent: &Agent<'_>) {
+    let agent = agent.configured("s/PT[0-9.]*S/PT0S/").with("northbound_ports", "2022");
+    let strict = agent.with("durability", "");
+    assert_eq!(strict.call("validate-all"), (0, String::new()));
+    agent.install(
+        "/opt/broken/nft",
+        r#"case "$*" in *owner*) exit 1 ;; esac; exec /usr/sbin/nft "$@""#,
+    );
+    for action in ["validate-all", "start"] {
+        let (status, reason) = strict.call(action);
+        let names_both = reason.contains("flags owner") && reason.contains("durability=normal");
+        assert!(status == 5 && names_both, "{action}: {status} {reason}");
+    }
+    agent.start_as_primary();
+}
+
+/// The daemon's configuration is not the one that the agent reads.
+fn database_that_is_not_found(agent: &Agent<'_>) {
+    agent.install("/opt/launch", &format!("exec {CONFD} --start-phase0 -c {CONFIGURATION}"));
+    let agent = agent.configured("s|/var/lib/confd|/nowhere|").with("start_command", "/opt/launch");
+    let (status, reason) = agent.call("start");
+    assert!(status == 1 && reason.contains("set db_dir"), "{status} {reason}");
+    assert_stops(&agent);
+    agent.with("db_dir", "/var/lib/confd").start_as_primary();
 }

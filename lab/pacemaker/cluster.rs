@@ -40,6 +40,7 @@ impl Kind {
             (Application::Released, 3),
             (Application::Nso, 3),
             (Application::NsoReadOnly, 3),
+            (Application::NsoStrict, 3),
         ];
         kinds.into_iter().map(move |(application, nodes)| Self { application, nodes, token })
     }

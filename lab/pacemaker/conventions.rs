@@ -56,9 +56,14 @@ fn validated(node: Node) {
         "--agent",
         "confd",
     ];
-    let token = ["--option", "token_file=/etc/confd.token"];
-    assert!(node.run(&[&agent[..], &token].concat()).is_some(), "the parameters are valid");
-    assert!(node.run(&agent).is_none(), "there is no token");
+    let (token, normal) =
+        (["--option", "token_file=/etc/confd.token"], ["--option", "durability=normal"]);
+    assert!(
+        node.run(&[&agent[..], &token, &normal].concat()).is_some(),
+        "the parameters are valid"
+    );
+    assert!(node.run(&[&agent[..], &normal].concat()).is_none(), "there is no token");
+    assert!(node.run(&[&agent[..], &token].concat()).is_none(), "the default needs more");
 }
 
 /// The commands of the documentation, in a configuration of their own.
@@ -84,7 +89,8 @@ fn documented(node: Node) {
 /// ours are of 1.1, with which `.ci/run` compares them.
 fn tested(node: Node) {
     let script = format!(
-        "ocf-tester -n tested -o token_file=/etc/confd.token -o bootstrap={node} {AGENT} 2>&1; true"
+        "ocf-tester -n tested -o token_file=/etc/confd.token -o durability=normal \
+         -o bootstrap={node} {AGENT} 2>&1; true"
     );
     let report = node.run(&["sh", "-c", &script]).unwrap_or_default();
     let failures: Vec<_> = report.lines().filter(|line| line.starts_with("* rc=")).collect();

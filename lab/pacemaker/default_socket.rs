@@ -63,7 +63,10 @@ fn try_socket() {
         stranger_that_an_older_agent_recorded_is_not_terminated,
         stranger_that_replaces_the_daemon_gets_nothing,
         stranger_beside_tcp_does_not_fail_a_stop,
+        stranger_beside_a_hung_daemon_does_not_fail_a_stop,
         daemon_of_an_unknown_user_is_not_reported_as_stopped,
+        another_program_at_the_port_does_not_hide_the_daemon,
+        file_that_anyone_could_create_does_not_choose_the_user,
         daemon_that_was_started_as_an_unknown_user_is_ended,
         daemon_that_cannot_be_traced_fails_its_start,
         chosen_path_may_have_any_listener,
@@ -98,7 +101,8 @@ fn reset() {
         r#"rm -rf /opt/nso /tmp/nso /var/lib/quorate-ocf/* {RUN_DIRECTORY}*
         cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, "quorate_")]'
         attrd_updater --name quorate-hand --delete
-        mkdir -m 777 /tmp/nso /opt/nso /opt/nso/{{bin,cdb,other}}
+        mkdir /opt/nso
+        mkdir -m 777 /tmp/nso /opt/nso/{{bin,cdb,other}}
         cd /opt/nso
         ln -s /usr/bin/fake-confd bin/ncs
         ln -s {AGENT} nso
@@ -122,7 +126,7 @@ impl Agent<'_> {
     fn call_program(self, program: &str, action: &str) -> (u8, String) {
         let common = "ncs_dir=/opt/nso conf=/opt/nso/ncs.conf work_dir=/opt/nso order_timeout=2s \
                       token_file=/etc/confd.token bootstrap=n1 join_wait=0 fast_fail=false \
-                      CRM_meta_timeout=20000";
+                      durability=normal CRM_meta_timeout=20000";
         let parameters = common.split(' ').chain(self.0.split_whitespace());
         let variables: Vec<_> = parameters.map(|word| format!("OCF_RESKEY_{word}")).collect();
         let said = NODE.sh(&format!(
@@ -332,6 +336,44 @@ fn stranger_beside_tcp_does_not_fail_a_stop() {
     }
 }
 
+fn stranger_beside_a_hung_daemon_does_not_fail_a_stop() {
+    CUSTOM.start_as_primary();
+    NODE.sh("kill -STOP $(pidof ncs)");
+    listen("", RECORD);
+    CUSTOM.assert_stops();
+    assert_listener_is_untouched();
+}
+
+fn another_program_at_the_port_does_not_hide_the_daemon() {
+    start_impostor();
+    listen_at_port(4569);
+    for agent in [ROLES, CUSTOM] {
+        agent.assert_refuses("monitor");
+        agent.assert_refuses("stop");
+    }
+    assert!(NODE.run(&["pidof", "perl"]).is_some(), "the other program was terminated");
+}
+
+fn file_that_anyone_could_create_does_not_choose_the_user() {
+    for create in ["touch cdb/0", "mkdir other/cdb"] {
+        reset();
+        NODE.sh(&format!("cd /opt/nso; {} {create}", as_user(STRANGER)));
+        if create.contains("other") {
+            write_configuration("ncs.conf", "other/cdb", ON_TCP);
+        }
+        assert_names_remedy(MANAGED.call("start"), 5);
+        assert_eq!(NODE.run(&["pidof", "ncs"]), None);
+        listen("", RECORD);
+        MANAGED.call("monitor");
+        assert_listener_is_untouched();
+
+        let agent = Agent("user=root");
+        NODE.kill("perl");
+        agent.start_as_primary();
+        agent.assert_stops();
+    }
+}
+
 fn daemon_of_an_unknown_user_is_not_reported_as_stopped() {
     start_impostor();
     for agent in [ROLES, CUSTOM] {
@@ -357,7 +399,7 @@ fn daemon_that_was_started_as_an_unknown_user_is_ended() {
         agent.assert_refuses("start");
         agent.assert_stops();
     }
-    let agent = Agent("start_command=/opt/nso/start user=nobody");
+    let agent = Agent("start_command=/opt/nso/start user=nobody db_dir=/opt/nso/other");
     NODE.sh("cd /opt/nso; install <(sed 's/setpriv.*groups//' launch) start");
     agent.start_as_primary();
     agent.assert_stops();
@@ -553,9 +595,10 @@ fn started_daemon_is_trusted_whatever_its_user() {
         sed -i "s/ncs.conf/other.conf/; s/exec/& {} env -i/" launch"#,
         as_user(STRANGER)
     ));
-    CUSTOM.start_as_primary();
-    CUSTOM.assert_returns("monitor", 8);
-    CUSTOM.assert_stops();
+    let agent = Agent("start_command=/opt/nso/launch db_dir=/opt/nso/cdb");
+    agent.start_as_primary();
+    agent.assert_returns("monitor", 8);
+    agent.assert_stops();
 }
 
 fn daemon_is_not_refused_if_its_user_is_in_doubt() {

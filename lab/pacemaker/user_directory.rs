@@ -91,7 +91,8 @@ fn reset() {
         r#"rm -rf /opt/nso /tmp/nso /var/lib/quorate-ocf/* {RUN_DIRECTORY}* {UNIT}
         cibadmin --delete-all --force --xpath '//cluster_property_set[starts-with(@id, "quorate_")]'
         attrd_updater --name quorate-hand --delete
-        mkdir -m 777 /tmp/nso /opt/nso /opt/nso/{{bin,cdb,path}}
+        mkdir /opt/nso
+        mkdir -m 777 /tmp/nso /opt/nso/{{bin,cdb,path}}
         cd /opt/nso
         ln -s /usr/bin/fake-confd bin/ncs
         ln -s {AGENT} nso
@@ -135,7 +136,8 @@ fn lookups() -> Vec<String> {
 #[track_caller]
 fn assert_returns(parameters: &[&str], action: &str, expected: u8) -> String {
     let common = "ncs_dir=/opt/nso conf=/opt/nso/ncs.conf work_dir=/opt/nso bootstrap=n1 \
-                  token_file=/etc/confd.token join_wait=0 fast_fail=false CRM_meta_timeout=30000";
+                  token_file=/etc/confd.token join_wait=0 fast_fail=false durability=normal \
+                  CRM_meta_timeout=30000";
     let words =
         [common].into_iter().chain(parameters.iter().copied()).flat_map(str::split_whitespace);
     let variables: Vec<_> = words.map(|word| format!("OCF_RESKEY_{word}")).collect();
@@ -369,11 +371,11 @@ fn user_is_trusted_although_it_cannot_be_remembered() {
 /// The unit named `nobody` when the first supervisor started, but that user never ran the daemon.
 fn user_that_never_listened_is_not_trusted_after_a_change() {
     let agent = "mode=roles northbound_ports=2022 db_dir=/opt/nso/empty";
-    NODE.sh(&format!("echo User=nobody >{UNIT}"));
+    NODE.sh(&format!("echo User=nobody >{UNIT}; install -d -o nobody /opt/nso/empty"));
     start_service("daemon", ON_TCP);
     assert_returns(&[agent], "start", 0);
     wait_until_no_lookup_is_left();
-    NODE.sh(&format!("echo User=daemon >{UNIT}"));
+    NODE.sh(&format!("echo User=daemon >{UNIT}; chown daemon /opt/nso/empty"));
     assert_returns(&[agent], "reload-agent", 0);
     start_stranger();
     NODE.kill("ncs");

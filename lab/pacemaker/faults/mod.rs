@@ -158,6 +158,7 @@ const SEQUENCES: &[Fault] = &[
     fault("all daemons restarted in a pause", pause::all_restarted).lossless(),
     fault("primary restarted after its secondaries were detached", pause::secondaries_detached)
         .lossless(),
+    fault("pause ended during a copy", pause::ended_during_a_copy).spoiling(),
     fault("Pacemaker restarted in maintenance", maintenance::pacemaker_restarted).lossless(),
     fault("snapshot restored while the primary is lost", storage::snapshot_restored),
     fault("primary restored beside a banned node", storage::primary_restored_beside_a_banned_node),
@@ -173,6 +174,7 @@ const SEQUENCES: &[Fault] = &[
     fault("random faults", random::rounds).losing(MayLose::UNTIL_PRIMARY_REPAIRED),
     fault("stuck process", processes::stuck).lossless(),
     fault("stuck process and a hook", processes::stuck_beside_an_application).lossless().spoiling(),
+    fault("switchovers with an unlisted port", operator::unlisted_port).lossless().spoiling(),
     fault("resource renamed", maintenance::renamed).spoiling(),
 ];
 
@@ -216,6 +218,8 @@ const NODE_LISTS: &[Fault] = &[
 const STRICT_NODE_LISTS: &[Fault] = &[
     PAUSE_AFTER_A_REFUSAL,
     fault("harmless refused reloads after a removal", reload::harmless_after_a_removal).spoiling(),
+    fault("supervisors replaced after a refused reload on udpu", reload::replaced_on_udpu)
+        .spoiling(),
 ];
 
 const PAUSE_AFTER_A_REFUSAL: Fault =
@@ -254,7 +258,17 @@ const SET_UPS: &[Fault] = &[
 ];
 
 const UPGRADES: &[Fault] = &[
-    fault("upgrade in place", upgrade::in_place).lossless().spoiling(),
+    fault("upgrade, then strict", upgrade::then_strict).lossless().spoiling(),
+    fault("upgrade, then normal", upgrade::then_normal).lossless().spoiling(),
+    fault("upgrade of a minimal set-up, then strict", upgrade::minimal_then_strict)
+        .lossless()
+        .spoiling(),
+    fault("upgrade of a minimal set-up, then normal", upgrade::minimal_then_normal)
+        .lossless()
+        .spoiling(),
+    fault("rolling upgrade with strict durability", upgrade::rolling_with_strict)
+        .lossless()
+        .spoiling(),
     fault("rolling upgrade", upgrade::rolling).spoiling(),
     fault("rolling upgrade after a refused reload", reload::harmless_before_an_upgrade).spoiling(),
     fault("offline upgrade", upgrade::offline).spoiling(),
@@ -292,9 +306,12 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         Application::Released => UPGRADES.to_vec(),
         Application::Nso => nso::STOCK.to_vec(),
         Application::NsoReadOnly => nso::READ_ONLY.to_vec(),
+        Application::NsoStrict => nso::STRICT.to_vec(),
     };
     match kind.application {
-        Application::Strict => faults.into_iter().map(Fault::lossless).collect(),
+        Application::Strict | Application::NsoStrict => {
+            faults.into_iter().map(Fault::lossless).collect()
+        }
         _ => faults,
     }
 }

@@ -63,6 +63,17 @@ pub(super) fn round_trip(trial: &Trial<'_>) -> Vec<Hit> {
     trial.service_hits()
 }
 
+/// `northbound_ports` lacks the port of the clients.
+pub(super) fn unlisted_port(trial: &Trial<'_>) -> Vec<Hit> {
+    while_stopped(trial, || {
+        trial.order(&["crm_resource", "-r", "app", "-p", "northbound_ports", "-v", "830"]);
+    });
+    trial.wait_until_healthy();
+    let hits = round_trip(trial);
+    trial.cluster.assert_no_complaints();
+    hits
+}
+
 /// No promotion is refused.
 pub(super) fn many_switchovers(trial: &Trial<'_>) -> Vec<Hit> {
     trial.order(&["crm_resource", "--cleanup", "--resource", "app"]);
@@ -97,6 +108,19 @@ pub(super) fn while_stopped(trial: &Trial<'_>, work: impl FnOnce()) {
     stop_resource(trial);
     work();
     set_meta(trial.primary(), "target-role", "Started");
+}
+
+/// Restarts the resource on a secondary. The start fails for this reason, and the others go on.
+pub(super) fn assert_start_fails(trial: &Trial<'_>, reason: &str) {
+    let (primary, node) = (trial.primary(), trial.secondary());
+    primary
+        .sh(&format!("crm_standby -N {node} -v on; crm_resource --wait; crm_standby -N {node} -D"));
+    wait_until("the start has failed", || {
+        trial.cluster.failures().iter().any(|failure| failure.contains(reason))
+    });
+    trial.order(&["crm_resource", "--wait"]);
+    trial.wait_until_acknowledged_by(1);
+    assert_eq!((trial.primary(), node.run(&["pidof", CONFD])), (primary, None));
 }
 
 pub(super) fn restart(trial: &Trial<'_>) -> Vec<Hit> {

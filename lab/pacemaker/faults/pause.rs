@@ -210,6 +210,42 @@ pub(super) fn service_restored_without_a_supervisor(trial: &Trial<'_>) -> Vec<Hi
     vec![Hit::Service(primary)]
 }
 
+/// An operator joins a paused node whose daemon says secondary during its copy, and ends the pause.
+pub(super) fn ended_during_a_copy(trial: &Trial<'_>) -> Vec<Hit> {
+    const ORDER: &str = "quorate confd --token-file /etc/confd.token";
+    const DELAY: &str = "fake-confd tell /var/lib/confd sync-delay";
+    let (primary, joined) = (trial.primary(), trial.secondary());
+    let quirk = "<secondary-during-copy>true</secondary-during-copy>";
+    joined.sh(&format!(
+        r#"sed -i '$i <ha xmlns="urn:quorate:fake-confd">{quirk}</ha>' {CONFIGURATION}"#
+    ));
+    joined.kill(CONFD);
+    trial.wait_until_healthy();
+
+    pause_secondary(joined);
+    joined.sh(&format!("{ORDER} be-none"));
+    trial.wait_until_acknowledged_by(1);
+    let address = primary.address();
+    joined
+        .sh(&format!("{DELAY} 10min; {ORDER} be-secondary {joined} {primary} {address} --no-wait"));
+    wait_until("the daemon says secondary", || {
+        joined.sh(&format!("{ORDER} --json status")).contains(r#""secondary""#)
+    });
+    end_maintenance(joined);
+    wait_until("the supervisor is back", || joined.run(&["supervisor-pid"]).is_some());
+    trial.prefer(&[joined]);
+    sleep(OBSERVED);
+    trial.wait_for_a_write();
+    assert_eq!(trial.primary(), primary, "an incomplete copy was promoted");
+
+    // The copy that runs still takes its time.
+    joined.sh(&format!("{DELAY} 0"));
+    let hits = machines::power_loss(trial);
+    trial.wait_for_another_primary(primary);
+    trial.wait_until_healthy();
+    [hits, trial.service_hits()].concat()
+}
+
 /// Runs `strike` on the primary. The role has to move to the secondary that is not paused.
 fn beside_a_paused_node(trial: &Trial<'_>, strike: impl FnOnce(Node)) -> Vec<Hit> {
     let primary = trial.primary();

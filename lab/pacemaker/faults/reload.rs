@@ -95,10 +95,34 @@ pub(super) fn primary_paused_on_udpu(trial: &Trial<'_>) -> Vec<Hit> {
     reboot_with(trial, UDPU);
     primary_paused(trial);
     refuse(&trial.cluster.nodes, WITHOUT_N3);
-    operator::restart(trial);
-    trial.wait_until_healthy();
+    replace_supervisors(trial);
     pause::pacemaker_restarted(trial);
     trial.service_hits()
+}
+
+/// The refusal deletes a node with five votes, for which an estimate would count five nodes.
+pub(super) fn replaced_on_udpu(trial: &Trial<'_>) -> Vec<Hit> {
+    let nodes = &trial.cluster.nodes;
+    reboot_with(trial, &format!(r"{UDPU}; s/name: n3/&\nquorum_votes: 5/"));
+    refuse(nodes, WITHOUT_N3);
+    replace_supervisors(trial);
+    trial.cluster.assert_no_complaints();
+    operator::assert_start_fails(trial, "reload a valid corosync.conf");
+    accept(nodes);
+    trial.order(&["crm_resource", "--cleanup"]);
+    trial.service_hits()
+}
+
+/// The primary keeps its role, and takes writes under its new supervisor.
+fn replace_supervisors(trial: &Trial<'_>) {
+    let (primary, nodes) = (trial.primary(), &trial.cluster.nodes);
+    nodes.iter().for_each(|node| node.signal_supervisor("KILL"));
+    wait_until("the supervisors are back", || {
+        nodes.iter().all(|node| node.run(&["supervisor-pid"]).is_some())
+    });
+    sleep(NEXT_READ);
+    trial.wait_until_healthy();
+    assert_eq!(trial.primary(), primary);
 }
 
 /// A section inside each `node` leaves gaps in the positions of the node list.

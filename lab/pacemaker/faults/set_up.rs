@@ -6,7 +6,7 @@ use super::operator;
 use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
-use crate::node::Node;
+use crate::node::{CONFIGURATION, Node};
 use crate::trial::Trial;
 
 const GUIDE: &str = "docs/operations/pacemaker.md";
@@ -39,13 +39,30 @@ fn finish_resource(trial: &Trial<'_>, resource: &str) {
 }
 
 /// The shell blocks of a page that contain `text`, except those for fence devices: the lab has its own.
-fn commands(page: &str, text: &str) -> String {
+pub(super) fn commands(page: &str, text: &str) -> String {
     let markdown = fs::read_to_string(quorate_tests::root().join(page)).unwrap();
     let blocks = markdown.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let script: String =
         blocks.filter(|block| block.contains(text) && !block.contains("fence_ipmilan")).collect();
     assert!(!script.is_empty(), "{page} has no block with {text}");
     script
+}
+
+/// Gives the daemon the tick timeout of the guide's configuration.
+pub(super) fn configure_ticks(node: Node) {
+    let guide = fs::read_to_string(quorate_tests::root().join(GUIDE)).unwrap();
+    let line = guide.lines().map(str::trim).find(|line| line.starts_with("<tickTimeout>")).unwrap();
+    node.sh(&format!("sed -i 's|<tickTimeout>.*</tickTimeout>|{line}|' {CONFIGURATION}"));
+}
+
+/// With strict durability, only the primary is open. Otherwise, the secondaries serve reads.
+pub(super) fn assert_durability(trial: &Trial<'_>, is_strict: bool) {
+    trial.wait_until_healthy();
+    for node in trial.secondaries::<2>() {
+        wait_until("a secondary is as open as it should be", || node.is_readable() != is_strict);
+    }
+    let holds_connections = trial.primary().sh("nft list ruleset").contains("dport 4569");
+    assert_eq!(holds_connections, is_strict);
 }
 
 /// Removes the lab's resource as the guide says, and sets the cluster up around its database.
@@ -61,6 +78,7 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
                 rm -r /var/lib/quorate-ocf/app /usr/lib/ocf/resource.d/quorate
                 rm -f /var/lib/confd/quorate-identity");
             assert_eq!(node.sh("nft list tables"), "", "rules are left on {node}");
+            configure_ticks(*node);
             // Stands in for `cargo install`.
             let cargo =
                 "cargo() { install -D /opt/agent-under-test ~/.cargo/bin/quorate-confd-ocf; }";
@@ -82,6 +100,7 @@ fn set_up(trial: &Trial<'_>, script: &str) -> Vec<Hit> {
             assert_eq!(node.sh("ip address").contains(ADDRESS), *node == Node(2), "{node}");
         }
     }
+    assert_durability(trial, true);
     trial.cluster.assert_no_complaints();
     trial.service_hits()
 }

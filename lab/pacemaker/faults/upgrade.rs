@@ -1,5 +1,6 @@
 //! A cluster that runs the released agent gets this one.
 
+use super::set_up::{assert_durability, commands, configure_ticks};
 use super::{confd, machines, operator};
 use crate::cluster::wait_until;
 use crate::history::Hit;
@@ -7,6 +8,8 @@ use crate::node::Node;
 use crate::trial::Trial;
 
 const AGENT: &str = "/usr/sbin/quorate-confd-ocf";
+
+const PROCEDURES: &str = "docs/operations/pacemaker-recovery.md";
 
 fn install(node: Node) {
     node.sh(&format!("cp /opt/agent-under-test {AGENT}.new; mv {AGENT}.new {AGENT}"));
@@ -27,17 +30,89 @@ fn upgrade(trial: &Trial<'_>, node: Node) {
     assert_eq!(state(), before);
 }
 
-/// The guide's procedure, with the primary in the middle.
-pub(super) fn in_place(trial: &Trial<'_>) -> Vec<Hit> {
+/// Runs the block of the procedures that contains `text`.
+fn follow(trial: &Trial<'_>, text: &str) {
+    trial.primary().sh(&commands(PROCEDURES, text).replace("confd", "app"));
+}
+
+/// The procedure, with the primary in the middle, for a resource without `durability`. It goes on as
+/// before and warns, until a node is started again.
+fn in_place(trial: &Trial<'_>) {
     let (primary, [first, last]) = (trial.primary(), trial.secondaries());
     for node in [first, primary, last] {
         upgrade(trial, node);
+        wait_until("the node says what to do", || {
+            let warning = trial.cluster.warning(node);
+            ["next start", "durability=normal", "PT0S"].iter().all(|part| warning.contains(part))
+        });
     }
+    assert_durability(trial, false);
+    operator::move_to(trial, last);
+    assert_eq!(trial.cluster.failures(), Vec::<String>::new());
+    operator::assert_start_fails(trial, "PT0S: provide that, or set durability=normal");
+}
+
+/// Leaves the resource only the parameters that the released agent requires.
+fn make_minimal(trial: &Trial<'_>) {
+    operator::while_stopped(trial, || {
+        for name in ["northbound_ports", "mode", "min_in_sync", "min_in_sync_action"] {
+            trial.order(&["crm_resource", "--resource", "app", "--delete-parameter", name]);
+        }
+    });
+    trial.wait_until_healthy();
+}
+
+fn choose_normal(trial: &Trial<'_>) {
+    follow(trial, "--parameter-value normal");
+    assert_durability(trial, false);
+}
+
+pub(super) fn then_strict(trial: &Trial<'_>) -> Vec<Hit> {
+    in_place(trial);
+    follow(trial, "--parameter-value Stopped");
+    trial.cluster.nodes.iter().copied().for_each(configure_ticks);
+    follow(trial, "--parameter-value Started");
+    assert_durability(trial, true);
+    trial.cluster.assert_no_complaints();
+    confd::crash(trial);
     trial.service_hits()
 }
 
-/// The role moves between old and new agents in both directions.
+pub(super) fn then_normal(trial: &Trial<'_>) -> Vec<Hit> {
+    in_place(trial);
+    choose_normal(trial);
+    trial.cluster.assert_no_complaints();
+    trial.service_hits()
+}
+
+pub(super) fn minimal_then_strict(trial: &Trial<'_>) -> Vec<Hit> {
+    make_minimal(trial);
+    then_strict(trial)
+}
+
+pub(super) fn minimal_then_normal(trial: &Trial<'_>) -> Vec<Hit> {
+    make_minimal(trial);
+    then_normal(trial)
+}
+
 pub(super) fn rolling(trial: &Trial<'_>) -> Vec<Hit> {
+    choose_normal(trial);
+    mix_versions(trial)
+}
+
+pub(super) fn rolling_with_strict(trial: &Trial<'_>) -> Vec<Hit> {
+    operator::while_stopped(trial, || {
+        trial.cluster.nodes.iter().copied().for_each(configure_ticks);
+        trial.order(&["crm_resource", "-r", "app", "-p", "durability", "-v", "strict"]);
+    });
+    assert_durability(trial, true);
+    let hits = mix_versions(trial);
+    assert_durability(trial, true);
+    hits
+}
+
+/// The role moves between old and new agents in both directions.
+fn mix_versions(trial: &Trial<'_>) -> Vec<Hit> {
     let (last, [first, second]) = (trial.primary(), trial.secondaries());
     upgrade(trial, first);
     operator::move_to(trial, first);
@@ -57,6 +132,9 @@ pub(super) fn rolling(trial: &Trial<'_>) -> Vec<Hit> {
 
 /// All nodes get the agent while the resource is stopped.
 pub(super) fn offline(trial: &Trial<'_>) -> Vec<Hit> {
-    operator::while_stopped(trial, || trial.cluster.nodes.iter().copied().for_each(install));
+    operator::while_stopped(trial, || {
+        trial.cluster.nodes.iter().copied().for_each(install);
+        follow(trial, "--parameter-value normal");
+    });
     trial.service_hits()
 }

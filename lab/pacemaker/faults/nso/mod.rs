@@ -10,7 +10,7 @@ use crate::history::Hit;
 use crate::node::Node;
 use crate::trial::Trial;
 
-/// With only `token_file` and `bootstrap`.
+/// With only `token_file`, `bootstrap` and `durability=normal`.
 pub(super) const STOCK: &[Fault] = &[
     fault("system install", start::system_install).lossless(),
     fault("switchover", operator::switchover).lossless(),
@@ -34,6 +34,13 @@ pub(super) const READ_ONLY: &[Fault] = &[
     fault("cut off", machines::cut_off).lossless(),
     fault("local writer without a supervisor", read_only::local_writer).lossless(),
     fault("read-only for maintenance", read_only::maintenance).lossless(),
+];
+
+/// With the default durability.
+pub(super) const STRICT: &[Fault] = &[
+    fault("switchover", operator::switchover),
+    fault("NSO crashes", crash),
+    fault("power loss", machines::power_loss),
 ];
 
 fn crash(trial: &Trial<'_>) -> Vec<Hit> {
