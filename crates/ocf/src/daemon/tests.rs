@@ -1,5 +1,4 @@
 use std::fs::File;
-use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 
 use quorate_tests::process::run_only;
