@@ -488,17 +488,19 @@ fn daemon_that_another_has_started(agent: &Agent<'_>) {
 
 /// The port stays closed when a unit closes the node for the daemon's next start.
 fn port_that_is_not_listed(agent: &Agent<'_>) {
-    let agent = agent.with("northbound_ports", "830");
+    let agent =
+        agent.configured("s|<port>2022|<ip>127.0.0.1</ip>&|").with("northbound_ports", "830");
     agent.start_as_primary();
     wait_until("it is open", || agent.node.is_readable());
     assert_eq!(agent.call("demote"), (0, String::new()));
     assert!(!agent.node.is_readable());
-    agent.ask("pause hand");
+    assert_stops(&agent);
     agent.ask("close hand 830");
     let rules = agent.node.sh("nft list ruleset");
     let is_closed =
         ["830", "2022", "4565", "4569"].map(|port| rules.contains(&format!("dport {port} ")));
     assert_eq!(is_closed, [true, true, false, false], "{rules}");
+    assert!(rules.contains("ip daddr 127.0.0.1 tcp dport 2022 "), "{rules}");
 }
 
 /// Pacemaker stops the resource on all nodes if a start or a probe returns 6.

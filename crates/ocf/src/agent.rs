@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, DaemonState, Mark, is_starting};
+use crate::daemon::{Daemon, DaemonState, Mark, is_starting, uplink};
 use crate::database::{Database, Moment};
 use crate::durability::Needs;
 use crate::environment::Environment;
@@ -419,6 +419,10 @@ impl Agent {
             }
             marks.clear(Mark::Open);
             marks.clear(Mark::Silent);
+            marks.clear(Mark::KeptUplink);
+            if uplink::is_kept(&self.environment.run_directory) {
+                marks.set(Mark::KeptUplink)?;
+            }
             self.warn(self.pacemaker.publish(None).await);
         }
         self.supervisor.start(self.daemon.parameters.flavour)

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 use std::fmt;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::process::Stdio;
 use std::str::FromStr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Child;
 
@@ -18,8 +20,23 @@ const LIMIT: Duration = Duration::from_secs(10);
 const LIST_LIMIT: Duration = Duration::from_secs(1);
 
 /// The ports of the northbound interfaces.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Ports(Vec<(&'static str, RangeInclusive<u16>)>);
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(crate) struct Ports(Vec<PortRange>);
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct PortRange {
+    protocol: Protocol,
+    numbers: RangeInclusive<u16>,
+    /// `None` stands for all addresses of the node.
+    address: Option<IpAddr>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Protocol {
+    Tcp,
+    Udp,
+}
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0:?} is not a port such as 2022, 8080-8089 or 161/udp")]
@@ -31,11 +48,15 @@ impl FromStr for Ports {
     fn from_str(text: &str) -> Result<Self, InvalidPort> {
         let port = |word: &str| {
             let (range, protocol) = word.split_once('/').unwrap_or((word, "tcp"));
-            let protocol =
-                ["tcp", "udp"].into_iter().find(|it| it.eq_ignore_ascii_case(protocol))?;
+            let is_named = |known: &Protocol| known.name().eq_ignore_ascii_case(protocol);
+            let protocol = [Protocol::Tcp, Protocol::Udp].into_iter().find(is_named)?;
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             let (first, last) = (first.parse().ok()?, last.parse().ok()?);
-            (0 < first && first <= last).then_some((protocol, first..=last))
+            (0 < first && first <= last).then_some(PortRange {
+                protocol,
+                numbers: first..=last,
+                address: None,
+            })
         };
         let words = text.split(',').flat_map(str::split_whitespace);
         let ports = words.map(|word| port(word).ok_or_else(|| InvalidPort(word.to_owned())));
@@ -45,16 +66,8 @@ impl FromStr for Ports {
 }
 
 impl Ports {
-    pub(crate) fn has(&self, protocol: &str, port: u16) -> bool {
-        self.0.iter().any(|(other, range)| *other == protocol && range.contains(&port))
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn add(&mut self, protocol: &'static str, port: u16) {
-        self.0.push((protocol, port..=port));
+    pub(crate) fn has(&self, protocol: Protocol, port: u16) -> bool {
+        self.0.iter().any(|range| range.protocol == protocol && range.numbers.contains(&port))
     }
 
     pub(crate) fn union(&self, other: &Self) -> Self {
@@ -62,18 +75,56 @@ impl Ports {
     }
 }
 
+/// Exactly these listeners. Another program may have the same port at another address.
+impl FromIterator<(Protocol, SocketAddr)> for Ports {
+    fn from_iter<I: IntoIterator<Item = (Protocol, SocketAddr)>>(listeners: I) -> Self {
+        let ranges = listeners.into_iter().map(|(protocol, socket)| PortRange {
+            protocol,
+            numbers: socket.port()..=socket.port(),
+            address: Some(socket.ip().to_canonical()).filter(|address| !address.is_unspecified()),
+        });
+        Self(ranges.collect())
+    }
+}
+
 impl fmt::Display for Ports {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let words = self.0.iter().map(|(protocol, range)| format!("{}/{protocol}", span(range)));
+        let words =
+            self.0.iter().map(|range| format!("{}/{}", range.span(), range.protocol.name()));
         f.write_str(&Vec::from_iter(words).join(" "))
     }
 }
 
-/// A port or a range of ports, as both the parameter and nftables write it.
-fn span(range: &RangeInclusive<u16>) -> String {
-    match range.clone().into_inner() {
-        (first, last) if first == last => first.to_string(),
-        (first, last) => format!("{first}-{last}"),
+impl PortRange {
+    /// The numbers, as both the parameter and nftables write them.
+    fn span(&self) -> String {
+        match self.numbers.clone().into_inner() {
+            (first, last) if first == last => first.to_string(),
+            (first, last) => format!("{first}-{last}"),
+        }
+    }
+
+    /// The rule that blocks packets which have this range as their destination (`d`) or source (`s`).
+    fn rule(&self, side: char) -> String {
+        let address = match self.address {
+            Some(IpAddr::V4(address)) => format!("ip {side}addr {address} "),
+            Some(IpAddr::V6(address)) => format!("ip6 {side}addr {address} "),
+            None => String::new(),
+        };
+        let verdict = match self.protocol {
+            Protocol::Tcp => "tcp flags & rst == 0 reject with tcp reset",
+            Protocol::Udp => "drop",
+        };
+        format!("{address}{} {side}port {} {verdict}; ", self.protocol.name(), self.span())
+    }
+}
+
+impl Protocol {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+        }
     }
 }
 
@@ -136,8 +187,8 @@ impl OwnedTable {
 
 /// Fails unless `nft` and the kernel accept an [`OwnedTable`]. It changes nothing.
 pub(crate) async fn check_owned_tables() -> Result<(), Error> {
-    let script = "add table inet quorate { flags owner; }";
-    command::run(command::new(&["nft", "--check", script]), LIMIT).await.map(drop)
+    let script = format!("add table inet quorate_{:08x} {{ flags owner; }}", fastrand::u32(..));
+    command::run(command::new(&["nft", "--check", &script]), LIMIT).await.map(drop)
 }
 
 /// Whether the kernel has the resource's [`OwnedTable`]. An older `nft` refuses it in silence.
@@ -155,15 +206,10 @@ fn table(resource: &str) -> String {
 
 fn chains(closed: Option<&Ports>, held_port: Option<u16>) -> String {
     let (mut input, mut output) = (String::new(), String::new());
-    for (protocol, range) in closed.iter().flat_map(|ports| &ports.0) {
-        let ports = span(range);
-        let verdict = match *protocol {
-            "tcp" => "tcp flags & rst == 0 reject with tcp reset",
-            _ => "drop",
-        };
-        input += &format!("{protocol} dport {ports} {verdict}; ");
+    for range in closed.iter().flat_map(|ports| &ports.0) {
+        input += &range.rule('d');
         // A commit that was waiting must not be acknowledged later.
-        output += &format!("{protocol} sport {ports} {verdict}; ");
+        output += &range.rule('s');
     }
     if let Some(port) = held_port {
         input += &format!("tcp dport {port} tcp flags & (fin | rst) != 0 drop; ");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use crate::daemon::{Mark, Marks, Note, unlisted};
+use crate::daemon::{Mark, Marks, Note, unlisted, uplink};
 use crate::environment;
 use crate::error::{Error, NoAnswer};
 use crate::firewall::{self, Ports};
@@ -136,7 +136,11 @@ async fn pause(resource: &str) -> Result<(), Error> {
         return supervisor.kill().await;
     }
     let node = node_name(&supervisor).await;
-    Marks::new(&directory).set(Mark::Paused)?;
+    let marks = Marks::new(&directory);
+    if !marks.has(Mark::Paused) {
+        uplink::record(&directory);
+    }
+    marks.set(Mark::Paused)?;
     supervisor.kill().await?;
     // Pacemaker may be stopped for the maintenance. Its next probe then does the rest.
     let store = Store::new(resource);

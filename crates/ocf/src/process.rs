@@ -1,10 +1,11 @@
 //! Finding and signalling processes.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use procfs::net::{TcpState, UnixState};
+use procfs::net::{TcpNetEntry, TcpState, UnixState};
 use procfs::process::{FDTarget, Stat, all_processes};
 use procfs::{ProcError, process};
 use rustix::io::Errno;
@@ -14,6 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::Error;
 use crate::files::Inode;
+use crate::firewall::Protocol;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -35,10 +37,7 @@ impl Process {
     /// The one that listens on this TCP address. Of a host name, only the port counts.
     pub(crate) fn listening_at(host: &str, port: u16) -> Result<Option<Self>, Error> {
         let host = host.parse().ok();
-        // The second table is missing where IPv6 is disabled.
-        let sockets =
-            procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
-        let sockets = sockets
+        let sockets = tcp_sockets()?
             .filter(|it| it.state == TcpState::Listen && accepts(it.local_address, host, port));
         Self::with_sockets(sockets.map(|socket| socket.inode).collect())?.next().transpose()
     }
@@ -116,24 +115,42 @@ impl Process {
         files.collect()
     }
 
-    /// The protocols and ports on which it takes clients, in the network namespace of the agent.
-    pub(crate) fn listening_ports(self) -> Result<Vec<(&'static str, u16)>, Error> {
+    /// The protocols and addresses at which it takes clients, in the network namespace of the agent.
+    pub(crate) fn listeners(self) -> Result<Vec<(Protocol, SocketAddr)>, Error> {
         /// From here on, an unconnected UDP socket is a client's.
         const EPHEMERAL: u16 = 32_768;
+        let inodes = self.sockets()?;
+        let tcp = tcp_sockets()?
+            .filter(|socket| socket.state == TcpState::Listen && inodes.contains(&socket.inode))
+            .map(|socket| (Protocol::Tcp, socket.local_address));
+        let udp = procfs::net::udp()?.into_iter().chain(procfs::net::udp6().unwrap_or_default());
+        let udp = udp
+            .filter(|socket| socket.remote_address.port() == 0 && inodes.contains(&socket.inode))
+            .filter(|socket| socket.local_address.port() < EPHEMERAL)
+            .map(|socket| (Protocol::Udp, socket.local_address));
+        Ok(tcp.chain(udp).collect())
+    }
+
+    /// The inodes of its TCP connections to this port, in ascending order.
+    pub(crate) fn connections_to(self, port: u16) -> Result<Vec<u64>, Error> {
+        let connections = tcp_sockets()?
+            .filter(|socket| socket.state == TcpState::Established)
+            .filter(|socket| socket.remote_address.port() == port);
+        let inodes = BTreeSet::from_iter(connections.map(|socket| socket.inode));
+        Ok(inodes.intersection(&self.sockets()?).copied().collect())
+    }
+
+    /// The inodes of its sockets. None if it has ended.
+    fn sockets(self) -> Result<BTreeSet<u64>, Error> {
         if !self.is_running()? {
-            return Ok(Vec::new());
+            return Ok(BTreeSet::new());
         }
-        let process = process::Process::new(self.pid)?;
-        let inodes = Vec::from_iter(process.fd()?.flatten().filter_map(|it| match it.target {
+        let descriptors = process::Process::new(self.pid)?.fd()?.flatten();
+        let inodes = descriptors.filter_map(|descriptor| match descriptor.target {
             FDTarget::Socket(inode) => Some(inode),
             _ => None,
-        }));
-        let tcp = procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default());
-        let tcp = tcp.filter(|it| it.state == TcpState::Listen && inodes.contains(&it.inode));
-        let udp = procfs::net::udp()?.into_iter().chain(procfs::net::udp6().unwrap_or_default());
-        let udp = udp.filter(|it| it.remote_address.port() == 0 && inodes.contains(&it.inode));
-        let udp = udp.map(|it| ("udp", it.local_address.port())).filter(|it| it.1 < EPHEMERAL);
-        Ok(tcp.map(|it| ("tcp", it.local_address.port())).chain(udp).collect())
+        });
+        Ok(inodes.collect())
     }
 
     /// Does nothing if the process has ended.
@@ -187,6 +204,11 @@ impl Process {
         }
         Ok(())
     }
+}
+
+fn tcp_sockets() -> Result<impl Iterator<Item = TcpNetEntry>, Error> {
+    // The second table is missing where IPv6 is disabled.
+    Ok(procfs::net::tcp()?.into_iter().chain(procfs::net::tcp6().unwrap_or_default()))
 }
 
 /// `None` only if the process has certainly ended.

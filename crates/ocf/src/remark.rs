@@ -41,8 +41,21 @@ pub(crate) async fn inspect_in_child(
     Ok(Some(remark).filter(|remark| !remark.is_empty()))
 }
 
-/// The first thing that is wrong.
+/// The first thing that is wrong, after any warning about the durability.
+///
+/// Acting on that warning restarts the resource on all nodes, so it must not hide another reason for
+/// which their starts would fail.
 pub(crate) async fn inspect(
+    environment: Environment,
+    daemon: Daemon,
+    as_primary: bool,
+) -> Option<String> {
+    let durability = durability::warning(&daemon.parameters);
+    let problem = first_problem(environment, daemon, as_primary).await;
+    durability.into_iter().chain(problem).reduce(|first, second| format!("{first}; also, {second}"))
+}
+
+async fn first_problem(
     mut environment: Environment,
     daemon: Daemon,
     as_primary: bool,
@@ -69,9 +82,6 @@ pub(crate) async fn inspect(
 
 /// The first thing that is wrong with this node's settings.
 fn remark(environment: &Environment, parameters: &Parameters, store: &Store) -> Option<String> {
-    if let Some(warning) = durability::warning(parameters) {
-        return Some(warning);
-    }
     if let Err(error) = token(parameters) {
         return Some(error.to_string());
     }

@@ -6,6 +6,7 @@ use std::{env, fs};
 
 use crate::durability::Needs;
 use crate::error::Error;
+use crate::firewall::Protocol;
 use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Gate, Parameters};
@@ -154,7 +155,7 @@ fn unset_tls_file(parameters: &Parameters) -> Option<String> {
 fn firewall(parameters: &Parameters) -> Option<String> {
     let ports = parameters.ports.as_ref()?;
     let ipc = parameters.installation.ipc_ports();
-    match ipc.chain([parameters.rules.ha_port]).find(|port| ports.has("tcp", *port)) {
+    match ipc.chain([parameters.rules.ha_port]).find(|port| ports.has(Protocol::Tcp, *port)) {
         Some(port) => Some(format!("northbound_ports includes {port}, the IPC or HA port")),
         None => (!is_command("nft")).then(|| "northbound_ports needs nft: install nftables".into()),
     }

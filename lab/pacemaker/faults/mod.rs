@@ -92,7 +92,7 @@ const VARIANTS: [Fault; 6] = [
     fault("secondary's ConfD crashes", confd::secondary_crash),
 ];
 
-const TWO_NODES: [Fault; 12] = [
+const TWO_NODES: [Fault; 13] = [
     fault("power loss", machines::power_loss),
     fault("cut off", two_nodes::cut_off),
     fault("one of two nodes boots alone", two_nodes::boots_alone),
@@ -102,6 +102,7 @@ const TWO_NODES: [Fault; 12] = [
         .losing(MayLose::UNTIL_PRIMARY_CLOSED),
     fault("replication cut", replication::silent_cut),
     fault("paused secondary stopped", pause::only_secondary_stopped).lossless(),
+    fault("pause ended with a standby", pause::ended_with_a_standby).lossless(),
     fault("crash beside a paused secondary", pause::crash_beside_the_only_copy).lossless(),
     PAUSE_AFTER_A_RELOAD,
     fault("lone survivor forced", remedies::lone_survivor).spoiling(),

@@ -210,6 +210,21 @@ pub(super) fn service_restored_without_a_supervisor(trial: &Trial<'_>) -> Vec<Hi
     vec![Hit::Service(primary)]
 }
 
+/// The secondary has kept its connection, so it stays in sync and takes over.
+pub(super) fn ended_with_a_standby(trial: &Trial<'_>) -> Vec<Hit> {
+    let (primary, secondary) = (trial.primary(), trial.secondary());
+    primary.sh("crm_attribute --name maintenance-mode --update true; crm_resource --wait");
+    secondary.sh(&format!("quorate-confd-ocf pause app; {CLOSE}"));
+    let joins = secondary.count_in_log("in sync with");
+    primary.sh(&format!(
+        "crm_standby -N {primary} -v on; crm_attribute --name maintenance-mode --delete"
+    ));
+    trial.wait_for_another_primary(primary);
+    assert_eq!(secondary.count_in_log("in sync with"), joins);
+    primary.sh(&format!("crm_standby -N {primary} -D"));
+    trial.service_hits()
+}
+
 /// An operator joins a paused node whose daemon says secondary during its copy, and ends the pause.
 pub(super) fn ended_during_a_copy(trial: &Trial<'_>) -> Vec<Hit> {
     const ORDER: &str = "quorate confd --token-file /etc/confd.token";

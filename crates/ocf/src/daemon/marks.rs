@@ -43,6 +43,8 @@ pub(crate) enum Mark {
     /// An operator has stopped the supervisor, and the node has not been in sync since. It may have
     /// missed ledgers, and may have followed for longer than its position says.
     Paused,
+    /// The pause has ended, and the daemon had the same connection to its primary as before.
+    KeptUplink,
     /// Opening the node has failed for some time. It outlasts the stop that may follow.
     CannotOpen,
     /// The last monitor found that the clone lacks `notify=true`.
@@ -59,7 +61,7 @@ pub(crate) enum Note {
 }
 
 /// The names of the files.
-const FILES: [(Mark, &str); 13] = [
+const FILES: [(Mark, &str); 14] = [
     (Mark::Active, "active"),
     (Mark::Strict, "strict"),
     (Mark::Starting, "starting"),
@@ -71,6 +73,7 @@ const FILES: [(Mark, &str); 13] = [
     (Mark::Ordered, "ordered"),
     (Mark::Current, "current"),
     (Mark::Paused, "paused"),
+    (Mark::KeptUplink, "kept-uplink"),
     (Mark::CannotOpen, "cannot-open"),
     (Mark::Unnotified, "unnotified"),
 ];
@@ -148,7 +151,7 @@ impl Marks {
     }
 
     /// A file that `stop` does not remove with the directory. No resource's name has a colon.
-    fn beside(&self, name: &str) -> PathBuf {
+    pub(super) fn beside(&self, name: &str) -> PathBuf {
         format!("{}:{name}", self.0.display()).into()
     }
 }

@@ -10,6 +10,7 @@ mod probe;
 mod state;
 mod tagged;
 pub(crate) mod unlisted;
+pub(crate) mod uplink;
 mod users;
 
 use std::path::{Path, PathBuf};
@@ -342,7 +343,7 @@ impl Daemon {
         self.set_rules(false, self.parameters.rules.strict).await?;
         if self.marks.has(Mark::Open) {
             // The next closing then needs only one step.
-            self.find_unlisted_ports().await;
+            self.update_client_ports().await;
         }
         Ok(())
     }
@@ -373,23 +374,20 @@ impl Daemon {
     async fn close_ports(&self) -> Result<(), Error> {
         let holds = self.parameters.rules.strict;
         self.set_rules(true, holds).await?;
-        if self.find_unlisted_ports().await {
+        if self.update_client_ports().await {
             self.set_rules(true, holds).await?;
         }
         Ok(())
     }
 
-    /// Adds to the [`client_ports`](Self::client_ports). Returns whether there are new ones.
-    async fn find_unlisted_ports(&self) -> bool {
+    /// Returns whether the [`client_ports`](Self::client_ports) have changed.
+    async fn update_client_ports(&self) -> bool {
         let (parameters, directory) = (self.parameters.clone(), self.run_directory.clone());
         // This fails if the daemon ends meanwhile. Closing is repeated, so it is no reason to kill one.
-        let found = spawn_blocking(move || unlisted::find(&parameters, &directory)).await;
-        let Ok(Ok(found)) = found else { return false };
-        if !found.is_empty() {
-            self.log
-                .note(format_args!("the daemon listens on {found}: closing a node includes that"));
-        }
-        !found.is_empty()
+        let updated = spawn_blocking(move || unlisted::update(&parameters, &directory)).await;
+        let Ok(Ok(Some(ports))) = updated else { return false };
+        self.log.note(format_args!("client ports that northbound_ports lacks: [{ports}]"));
+        true
     }
 
     /// The ports that closing the node blocks. `None` without `northbound_ports`.

@@ -1,47 +1,65 @@
 //! The ports on which the daemon takes clients, although `northbound_ports` does not list them.
 //!
-//! Each is remembered until the resource is stopped, so that it is closed before a restarted daemon
-//! listens there again.
+//! They are remembered while the daemon listens on none, so that they are closed before it does again.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
 
-use super::recorded_process;
+use super::{Marks, recorded_process};
 use crate::error::Error;
 use crate::files;
-use crate::firewall::Ports;
+use crate::firewall::{Ports, Protocol};
 use crate::parameters::Parameters;
 
-const FILE: &str = "unlisted-ports";
-
-/// The ports that have been [found](find) so far.
+/// The ports that the last [`update`] has left.
 pub(crate) fn remembered(run_directory: &Path) -> Ports {
-    let text = files::read(&run_directory.join(FILE)).ok().flatten();
-    text.and_then(|text| text.parse().ok()).unwrap_or_default()
+    files::read_json(&path(run_directory)).unwrap_or_default()
 }
 
-/// Looks at the daemon's sockets, and returns the ports that were not known before. Blocks.
+/// Looks at the daemon's sockets, and returns the ports if they have changed. Blocks.
 ///
 /// Read-only mode closes every port, so one that is left open for reads stays open.
-pub(super) fn find(parameters: &Parameters, run_directory: &Path) -> Result<Ports, Error> {
-    let mut found = Ports::default();
-    let listed = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only);
-    let (Some(listed), Some(internal), Some(daemon)) =
-        (listed, internal_ports(parameters), recorded_process(run_directory))
-    else {
-        return Ok(found);
+pub(super) fn update(
+    parameters: &Parameters,
+    run_directory: &Path,
+) -> Result<Option<Ports>, Error> {
+    let Some(listed) = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only) else {
+        return Ok(forget(run_directory));
     };
-    let mut known = remembered(run_directory);
-    for (protocol, port) in daemon.listening_ports()? {
-        let is_internal = protocol == "tcp" && internal.contains(&port);
-        if !is_internal && !listed.has(protocol, port) && !known.has(protocol, port) {
-            known.add(protocol, port);
-            found.add(protocol, port);
-        }
+    let (Some(internal), Some(daemon)) =
+        (internal_ports(parameters), recorded_process(run_directory))
+    else {
+        return Ok(None);
+    };
+    let known = remembered(run_directory);
+    if internal.iter().any(|port| known.has(Protocol::Tcp, *port)) {
+        return Ok(forget(run_directory));
     }
-    if !found.is_empty() {
-        files::replace(&run_directory.join(FILE), known.to_string().as_bytes(), 0o644)?;
+
+    let mut listeners = BTreeSet::from_iter(daemon.listeners()?);
+    listeners.retain(|(protocol, socket)| {
+        *protocol == Protocol::Udp || !internal.contains(&socket.port())
+    });
+    if listeners.is_empty() {
+        return Ok(None);
     }
-    Ok(found)
+    listeners.retain(|(protocol, socket)| !listed.has(*protocol, socket.port()));
+    let found = Ports::from_iter(listeners);
+    if found == known {
+        return Ok(None);
+    }
+    files::write_json(&path(run_directory), &found)?;
+    Ok(Some(found))
+}
+
+fn forget(run_directory: &Path) -> Option<Ports> {
+    fs::remove_file(path(run_directory)).ok().map(|()| Ports::default())
+}
+
+/// With `mode=roles`, the daemon may be restarted while the resource is stopped.
+fn path(run_directory: &Path) -> PathBuf {
+    Marks::new(run_directory).beside("unlisted-ports")
 }
 
 /// Every TCP port that may serve replication or IPC, or `None` if the configuration does not tell.
@@ -88,19 +106,20 @@ mod tests {
         let expand = |text: &str| text.replace("PORT", &ports[0].to_string());
         let directory = tempfile::tempdir().unwrap();
         let conf = directory.path().join("ncs.conf");
-        std::fs::write(&conf, format!("<c>{}</c>", expand(settings))).unwrap();
+        fs::write(&conf, format!("<c>{}</c>", expand(settings))).unwrap();
         let value = expand(parameter.1);
         let set =
             [(parameter.0, &*value), ("conf", conf.to_str().unwrap()), ("northbound_ports", "22")];
         let parameters = Parameters::of_test(Flavour::Nso, &set);
+        let run_directory = directory.path().join("run");
         let daemon = Process::with_id(std::process::id().try_into().unwrap()).unwrap();
-        files::write_json(&directory.path().join("process"), &daemon).unwrap();
+        files::write_json(&run_directory.join("process"), &daemon).unwrap();
 
-        let found = find(&parameters, directory.path()).unwrap();
-        drop(listeners);
-        let remembered = remembered(directory.path());
-        assert_eq!(found.to_string(), remembered.to_string());
-        ports.map(|port| remembered.has("tcp", port))
+        update(&parameters, &run_directory).unwrap();
+        // As after a stop.
+        fs::remove_dir_all(&run_directory).unwrap();
+        assert_eq!(update(&parameters, &run_directory).unwrap(), None);
+        ports.map(|port| remembered(&run_directory).has(Protocol::Tcp, port))
     }
 
     const NONE: (&str, &str) = ("bootstrap", "n1");

@@ -219,6 +219,9 @@ impl<'a> Reader<'a> {
     fn doubt_about(&self, sample: &Path) -> Option<String> {
         const WRITABLE_BY_OTHERS: u32 = 0o022;
         let uid = sample.metadata().ok().filter(|_| self.derives_user())?.uid();
+        if uid == 0 && !sample.is_symlink() {
+            return None;
+        }
         let is_shared = |directory: &&Path| {
             let found = directory.metadata();
             found.is_ok_and(|found| found.uid() != uid && found.mode() & WRITABLE_BY_OTHERS != 0)

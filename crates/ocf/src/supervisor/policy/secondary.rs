@@ -33,13 +33,15 @@ pub(in crate::supervisor) fn is_unlisted(view: &View) -> bool {
     })
 }
 
-/// Whether the daemon has to join the leader again, because its connection dates from a pause.
+/// Whether the daemon has to join the leader again, because its connection was made in a pause.
 ///
 /// An operator may have begun a copy, during which the status can already say secondary. Without a
 /// leader, the database is left as it is: giving it up could let a node with older data be promoted.
 pub(in crate::supervisor) fn is_unproven(view: &View) -> bool {
     let Link::Following { primary, .. } = &view.secondary.link else { return false };
-    view.has(Mark::Paused) && view.leader().is_some_and(|leader| leader.node == *primary)
+    view.has(Mark::Paused)
+        && !view.has(Mark::KeptUplink)
+        && view.leader().is_some_and(|leader| leader.node == *primary)
 }
 
 /// Whether the daemon was ordered to follow, and the leader's daemon does not list it.

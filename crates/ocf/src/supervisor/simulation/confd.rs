@@ -71,6 +71,8 @@ pub(super) struct Connection {
     heard_at: Time,
     /// When the kernels last heard each other.
     acked_at: Time,
+    /// The secondary had it when its last pause began.
+    predates_pause: bool,
 }
 
 impl Connection {
@@ -110,6 +112,22 @@ impl World {
                 && matches!(connection.stage, Stage::Copying { .. })
         });
         copy.map(|connection| connection.primary)
+    }
+
+    /// Models `uplink::record`.
+    pub(super) fn record_uplink(&mut self, node: usize) {
+        for connection in &mut self.connections {
+            connection.predates_pause |= connection.secondary == node;
+        }
+    }
+
+    /// Models `uplink::is_kept`.
+    pub(super) fn has_kept_uplink(&self, node: usize) -> bool {
+        self.connections.iter().any(|connection| {
+            connection.secondary == node
+                && connection.at_secondary == Socket::Open
+                && connection.predates_pause
+        })
     }
 
     /// Returns the peers whose connections are stalled. The kernel retransmits only if there is
@@ -207,6 +225,7 @@ impl World {
             stage: Stage::Connecting,
             heard_at: self.now,
             acked_at: self.now,
+            predates_pause: false,
         });
     }
 

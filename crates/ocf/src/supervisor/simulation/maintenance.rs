@@ -46,17 +46,21 @@ impl World {
         let has_no_primary = self.primary().is_none();
         let host = &mut self.hosts[node];
         if host.marks.contains(&Mark::Active) && host.resource.action.is_none() {
-            host.marks.insert(Mark::Paused);
+            let is_new = host.marks.insert(Mark::Paused);
             host.process = None;
             host.disk.unsupervised_at = Some(self.now);
             host.disk.position = host.disk.stored.paused_position(&name(node), host.disk.position);
             self.checker.had_doubtful_pause |= host.disk.position.is_unknown() || has_no_primary;
             self.publish_unchecked(node);
+            if is_new {
+                self.record_uplink(node);
+            }
         }
     }
 
     /// Models `Agent::replace_supervisor`.
     pub(super) fn end_pause(&mut self, node: usize) {
+        let has_kept_uplink = self.has_kept_uplink(node);
         let host = &mut self.hosts[node];
         if !host.marks.contains(&Mark::Paused) {
             return;
@@ -67,6 +71,8 @@ impl World {
         }
         host.marks.remove(&Mark::Open);
         host.marks.remove(&Mark::Silent);
+        host.marks.remove(&Mark::KeptUplink);
+        host.marks.extend(has_kept_uplink.then_some(Mark::KeptUplink));
         host.resource.published = None;
     }
 
@@ -256,6 +262,19 @@ fn a_pause_that_changes_nothing_leaves_the_primary_in_place() {
         assert_eq!(world.outage(20_000), 0, "{setup:?}");
         assert!(world.is_healthy(), "{setup:?}");
         assert!(world.hosts.iter().all(|host| !host.marks.contains(&Mark::Paused)));
+    }
+}
+
+/// A secondary that joined again would not be in sync when the primary goes.
+#[test]
+fn a_pause_that_changes_nothing_does_not_keep_a_secondary_from_taking_over() {
+    for setup in BOTH_MODES {
+        let setup = Setup { nodes: 2, copy: 20_000, ..setup };
+        let faults =
+            [(Maintain(ALL), 0, 0), (Pause(0), 1, 3000), (Standby, 0, 0), (Manage(ALL), 0, 30_000)];
+        let world = after(setup, &faults);
+        assert_eq!(world.primary(), Some(1), "{setup:?}");
+        world.expect_no_replicated_write_lost();
     }
 }
 
