@@ -67,6 +67,7 @@ fn try_socket() {
         daemon_of_an_unknown_user_is_not_reported_as_stopped,
         another_program_at_the_port_does_not_hide_the_daemon,
         file_that_anyone_could_create_does_not_choose_the_user,
+        user_in_doubt_is_kept_if_the_released_agent_has_started_the_daemon,
         daemon_that_was_started_as_an_unknown_user_is_ended,
         daemon_that_cannot_be_traced_fails_its_start,
         chosen_path_may_have_any_listener,
@@ -372,6 +373,20 @@ fn file_that_anyone_could_create_does_not_choose_the_user() {
         agent.start_as_primary();
         agent.assert_stops();
     }
+}
+
+/// Without a firewall, a demotion restarts the daemon.
+fn user_in_doubt_is_kept_if_the_released_agent_has_started_the_daemon() {
+    Agent("user=daemon").start_as_primary();
+    let first = NODE.sh("pidof ncs");
+    NODE.sh(&format!("rm {RUN_DIRECTORY}/validated"));
+    MANAGED.assert_returns("reload-agent", 0);
+    MANAGED.assert_returns("demote", 0);
+    wait_until("the daemon is restarted as its user", || {
+        NODE.run(&["pgrep", "--euid", OWNER, "--exact", "ncs"]).is_some_and(|pid| pid != first)
+    });
+    MANAGED.assert_stops();
+    assert_names_remedy(MANAGED.call("start"), 5);
 }
 
 fn daemon_of_an_unknown_user_is_not_reported_as_stopped() {

@@ -150,6 +150,7 @@ impl Agent {
         if parameters.rules.strict && Needs::of_node(parameters).are_met() {
             marks.set(Mark::Strict)?;
         }
+        marks.set(Mark::Validated)?;
         marks.set(Mark::Active)
     }
 

@@ -24,7 +24,11 @@ impl Needs {
         let Parameters { installation, rules, has_ha_port, .. } = parameters;
         let settings = &installation.configuration;
         let mut needs = Self::of_parameters(parameters);
-        needs.add_if(rules.tick != Some(Duration::ZERO), "a tick timeout of PT0S");
+        let tick = match rules.managed {
+            true => "a tick timeout of PT0S",
+            false => "a daemon that is restarted with a tick timeout of PT0S",
+        };
+        needs.add_if(rules.tick != Some(Duration::ZERO), tick);
         needs.add_if(settings.is_asynchronous(), "synchronous replication");
         needs.add_if(rules.volatile, "a persistent running datastore");
         needs.add_if(settings.is_unknown("ha/port") && !has_ha_port, "ha_port");

@@ -6,12 +6,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use corosync_cmap::Client;
+use corosync_cmap::node_list::NodeListReader;
 use tokio::time::{Instant, sleep};
 
 use crate::daemon::{Daemon, Mark, token};
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::firewall::has_owned_table;
+use crate::firewall::{check_owned_tables, has_owned_table};
 use crate::flavour::Flavour;
 use crate::pacemaker::fencing_disabled_by;
 use crate::parameters::Parameters;
@@ -50,9 +52,25 @@ pub(crate) async fn inspect(
     daemon: Daemon,
     as_primary: bool,
 ) -> Option<String> {
-    let durability = durability::warning(&daemon.parameters);
-    let problem = first_problem(environment, daemon, as_primary).await;
-    durability.into_iter().chain(problem).reduce(|first, second| format!("{first}; also, {second}"))
+    let mut remarks = Vec::from_iter(durability::warning(&daemon.parameters));
+    if !remarks.is_empty() {
+        remarks.extend(obstacles_to_a_start().await);
+    }
+    remarks.extend(first_problem(environment, daemon, as_primary).await);
+    remarks.into_iter().reduce(|first, second| format!("{first}; also, {second}"))
+}
+
+/// What only `start` finds, and does not disturb a resource that runs.
+async fn obstacles_to_a_start() -> Vec<String> {
+    let mut obstacles = Vec::new();
+    if check_owned_tables().await.is_err() {
+        obstacles.push("strict durability needs nftables with `flags owner`".to_owned());
+    }
+    let nodes = async { NodeListReader::default().read(&Client::connect().await?).await };
+    if nodes.await.is_ok_and(|list| list.is_estimate) {
+        obstacles.push(Error::UncertainNodes.to_string());
+    }
+    obstacles
 }
 
 async fn first_problem(

@@ -272,6 +272,7 @@ const UPGRADES: &[Fault] = &[
         .spoiling(),
     fault("rolling upgrade", upgrade::rolling).spoiling(),
     fault("rolling upgrade after a refused reload", reload::harmless_before_an_upgrade).spoiling(),
+    fault("upgrade after a refused reload on udpu", reload::on_udpu_before_an_upgrade).spoiling(),
     fault("offline upgrade", upgrade::offline).spoiling(),
 ];
 

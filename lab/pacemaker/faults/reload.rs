@@ -221,3 +221,19 @@ pub(super) fn harmless_before_an_upgrade(trial: &Trial<'_>) -> Vec<Hit> {
     refuse(&trial.cluster.nodes, WITH_N4);
     upgrade::rolling(trial)
 }
+
+/// The upgrade step restarts the resource, which would then stay stopped.
+pub(super) fn on_udpu_before_an_upgrade(trial: &Trial<'_>) -> Vec<Hit> {
+    let nodes = &trial.cluster.nodes;
+    reboot_with(trial, UDPU);
+    refuse(nodes, WITH_N4);
+    for node in nodes {
+        upgrade::upgrade(trial, *node);
+        wait_until("the warning names the refusal", || {
+            trial.cluster.warning(*node).contains("reload a valid corosync.conf")
+        });
+    }
+    accept(nodes);
+    upgrade::choose_normal(trial);
+    trial.service_hits()
+}

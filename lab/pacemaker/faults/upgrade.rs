@@ -16,7 +16,7 @@ fn install(node: Node) {
 }
 
 /// Installs the agent and waits for its supervisor. Neither ConfD nor the roles are disturbed.
-fn upgrade(trial: &Trial<'_>, node: Node) {
+pub(super) fn upgrade(trial: &Trial<'_>, node: Node) {
     let state = || (trial.primary(), node.sh(&format!("pidof {}", confd::CONFD)));
     let before = state();
     // Not installed yet, so that no action can replace the supervisor first.
@@ -62,7 +62,7 @@ fn make_minimal(trial: &Trial<'_>) {
     trial.wait_until_healthy();
 }
 
-fn choose_normal(trial: &Trial<'_>) {
+pub(super) fn choose_normal(trial: &Trial<'_>) {
     follow(trial, "--parameter-value normal");
     assert_durability(trial, false);
 }

@@ -27,21 +27,23 @@ pub(super) fn update(
     let Some(listed) = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only) else {
         return Ok(forget(run_directory));
     };
-    let (Some(internal), Some(daemon)) =
-        (internal_ports(parameters), recorded_process(run_directory))
-    else {
-        return Ok(None);
-    };
+    let Some(internal) = internal_ports(parameters) else { return Ok(None) };
     let known = remembered(run_directory);
     if internal.iter().any(|port| known.has(Protocol::Tcp, *port)) {
         return Ok(forget(run_directory));
     }
+    let Some(daemon) = recorded_process(run_directory) else { return Ok(None) };
 
     let mut listeners = BTreeSet::from_iter(daemon.listeners()?);
+    // What listens at an address that the operator has chosen may be a proxy.
+    let is_daemon = !parameters.has_endpoint
+        || listeners.iter().any(|(protocol, socket)| {
+            listed.has(*protocol, socket.port()) || socket.port() == parameters.rules.ha_port
+        });
     listeners.retain(|(protocol, socket)| {
         *protocol == Protocol::Udp || !internal.contains(&socket.port())
     });
-    if listeners.is_empty() {
+    if !is_daemon || listeners.is_empty() {
         return Ok(None);
     }
     listeners.retain(|(protocol, socket)| !listed.has(*protocol, socket.port()));
@@ -68,15 +70,12 @@ fn internal_ports(parameters: &Parameters) -> Option<Vec<u16>> {
     if installation.error.is_some() {
         return None;
     }
-    let mut ports = vec![rules.ha_port, flavour.port()];
+    let mut ports = vec![rules.ha_port, flavour.ha_port(), flavour.port()];
     ports.extend(installation.ipc_ports());
     let variable = installation.variables.get(&flavour.ipc_variable("PORT"));
     ports.extend(variable.and_then(|port| port.parse::<u16>().ok()));
 
     let settings = &installation.configuration;
-    if !settings.has("ha/port") {
-        ports.push(flavour.ha_port());
-    }
     let ipc = format!("{}ipc", flavour.command());
     for (path, port) in settings.ports() {
         match port {
@@ -98,28 +97,41 @@ mod tests {
     use crate::flavour::Flavour;
     use crate::process::Process;
 
-    /// Which of two ports of this process a daemon with these settings and parameters gets closed.
-    /// `PORT` in either stands for the first one.
-    fn closed(settings: &str, parameter: (&str, &str)) -> [bool; 2] {
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = listeners.each_ref().map(|listener| listener.local_addr().unwrap().port());
-        let expand = |text: &str| text.replace("PORT", &ports[0].to_string());
-        let directory = tempfile::tempdir().unwrap();
-        let conf = directory.path().join("ncs.conf");
-        fs::write(&conf, format!("<c>{}</c>", expand(settings))).unwrap();
-        let value = expand(parameter.1);
-        let set =
-            [(parameter.0, &*value), ("conf", conf.to_str().unwrap()), ("northbound_ports", "22")];
-        let parameters = Parameters::of_test(Flavour::Nso, &set);
-        let run_directory = directory.path().join("run");
+    /// Reads the parameters of a daemon with these settings.
+    fn configure(directory: &Path, settings: &str, set: &[(&str, &str)]) -> Parameters {
+        let conf = directory.join("ncs.conf");
+        fs::write(&conf, format!("<c>{settings}</c>")).unwrap();
+        Parameters::of_test(Flavour::Nso, &[set, &[("conf", conf.to_str().unwrap())]].concat())
+    }
+
+    fn record_this_process(run_directory: &Path) {
         let daemon = Process::with_id(std::process::id().try_into().unwrap()).unwrap();
         files::write_json(&run_directory.join("process"), &daemon).unwrap();
+    }
+
+    fn listen() -> (TcpListener, u16) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        (listener, port)
+    }
+
+    /// Which of two ports of this process a daemon with these settings and parameters gets closed.
+    /// `PORT` in either stands for the first one. A third port is listed.
+    fn closed(settings: &str, parameter: (&str, &str)) -> [bool; 2] {
+        let [first, second, listed] = [(); 3].map(|()| listen());
+        let expand = |text: &str| text.replace("PORT", &first.1.to_string());
+        let directory = tempfile::tempdir().unwrap();
+        let (value, listed_port) = (expand(parameter.1), listed.1.to_string());
+        let set = [(parameter.0, &*value), ("northbound_ports", &*listed_port)];
+        let parameters = configure(directory.path(), &expand(settings), &set);
+        let run_directory = directory.path().join("run");
+        record_this_process(&run_directory);
 
         update(&parameters, &run_directory).unwrap();
         // As after a stop.
         fs::remove_dir_all(&run_directory).unwrap();
         assert_eq!(update(&parameters, &run_directory).unwrap(), None);
-        ports.map(|port| remembered(&run_directory).has(Protocol::Tcp, port))
+        [first.1, second.1].map(|port| remembered(&run_directory).has(Protocol::Tcp, port))
     }
 
     const NONE: (&str, &str) = ("bootstrap", "n1");
@@ -145,6 +157,36 @@ mod tests {
         ] {
             assert_eq!(closed(settings, parameter), [false, true], "{settings} {parameter:?}");
         }
+    }
+
+    #[test]
+    fn port_that_becomes_the_ipc_port_during_a_stop_is_forgotten() {
+        let (_listener, port) = listen();
+        let directory = tempfile::tempdir().unwrap();
+        let run_directory = directory.path().join("run");
+        let is_closed_with = |settings: &str| {
+            let parameters = configure(directory.path(), settings, &[("northbound_ports", "22")]);
+            update(&parameters, &run_directory).unwrap();
+            remembered(&run_directory).has(Protocol::Tcp, port)
+        };
+        record_this_process(&run_directory);
+        assert!(is_closed_with(""));
+        fs::remove_dir_all(&run_directory).unwrap();
+        assert!(!is_closed_with(&format!(
+            "<ncs-ipc-address><port>{port}</port></ncs-ipc-address>"
+        )));
+    }
+
+    #[test]
+    fn ports_of_a_proxy_stay_open() {
+        let [proxy, other] = [(); 2].map(|()| listen());
+        let directory = tempfile::tempdir().unwrap();
+        let addr = format!("127.0.0.1:{}", proxy.1);
+        let set = [("addr", &*addr), ("northbound_ports", "22")];
+        let run_directory = directory.path().join("run");
+        record_this_process(&run_directory);
+        update(&configure(directory.path(), "", &set), &run_directory).unwrap();
+        assert!(!remembered(&run_directory).has(Protocol::Tcp, other.1));
     }
 
     #[test]

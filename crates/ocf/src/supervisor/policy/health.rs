@@ -58,7 +58,11 @@ pub(in crate::supervisor) fn monitor(view: &View) -> Outcome {
 /// What the node attribute should say; empty if nothing needs fixing.
 pub(in crate::supervisor) fn warning(view: &View) -> String {
     match monitor(view) {
-        Outcome { code: Code::Degraded | Code::DegradedPromoted, reason } => reason,
+        Outcome { code: Code::Degraded | Code::DegradedPromoted, reason } => match &view.remark {
+            // It may say that the next start will fail, which matters most on a degraded node.
+            Some(remark) => format!("{reason}; also, {remark}"),
+            None => reason,
+        },
         _ if is_restart_overdue(view) => NOT_RESTARTED.to_owned(),
         _ => view.remark.clone().unwrap_or_default(),
     }

@@ -142,6 +142,16 @@ fn a_promotion_waits_for_an_in_sync_node_without_a_supervisor() {
 }
 
 #[test]
+fn a_degraded_node_also_shows_what_is_wrong_with_its_settings() {
+    let mut world = after(Setup::NORMAL, &[(Misconfigure, 0, 13_000)]);
+    world.is_held = true;
+    [1, 2].into_iter().for_each(|host| world.inject((Crash, host)));
+    world.run(40_000);
+    let warning = &world.hosts[0].resource.warning;
+    assert!(warning.contains("in sync") && warning.ends_with("a setting is wrong"), "{warning}");
+}
+
+#[test]
 fn a_warning_is_shown_while_its_cause_lasts() {
     let mut world = after(Setup::NORMAL, &[(Misconfigure, 1, 13_000)]);
     assert_eq!(world.hosts[1].resource.warning, "a setting is wrong");
