@@ -2,11 +2,14 @@
 
 use std::future::{Future, pending};
 use std::io;
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::time::Duration;
 
 use clap::value_parser;
+use futures::StreamExt;
 use futures::future::select_all;
+use futures::stream::FuturesUnordered;
 use procfs::process::Process;
 use quorate_codec::qb::CsError;
 use rustix::process::Signal;
@@ -68,6 +71,9 @@ impl Ending {
     }
 }
 
+/// The numbers of all signals.
+const NUMBERS: RangeInclusive<u8> = 1..=64;
+
 /// Signals that would otherwise end the process without cleanup.
 const SIGNALS: [Signal; 9] = [
     Signal::INT,
@@ -81,9 +87,30 @@ const SIGNALS: [Signal; 9] = [
     Signal::POWER,
 ];
 
+/// Signals that do not end a process, or that report a fault from which no handler can return.
+const NOT_ABORTING: [Signal; 16] = [
+    Signal::BUS,
+    Signal::CHILD,
+    Signal::CONT,
+    Signal::FPE,
+    Signal::ILL,
+    Signal::KILL,
+    Signal::PIPE,
+    Signal::SEGV,
+    Signal::STOP,
+    Signal::SYS,
+    Signal::TRAP,
+    Signal::TSTP,
+    Signal::TTIN,
+    Signal::TTOU,
+    Signal::URG,
+    Signal::WINCH,
+];
+
 /// Resolves on a terminating signal, including one that arrives before the first poll.
 pub(crate) fn interrupted() -> io::Result<impl Future<Output = ()>> {
-    let handled = SIGNALS.into_iter().filter(|kind| *kind != Signal::HUP || !is_nohup());
+    let is_nohup = ignored_signals().contains(&Signal::HUP.as_raw());
+    let handled = SIGNALS.into_iter().filter(|kind| *kind != Signal::HUP || !is_nohup);
     let signals = handled.map(|kind| signal(SignalKind::from_raw(kind.as_raw())));
     let mut signals = signals.collect::<io::Result<Vec<_>>>()?;
     Ok(async move {
@@ -91,8 +118,32 @@ pub(crate) fn interrupted() -> io::Result<impl Future<Output = ()>> {
     })
 }
 
-/// Whether the process was started with SIGHUP ignored.
-fn is_nohup() -> bool {
+/// Resolves on any fatal signal that [`interrupted`] does not handle, such as the SIGABRT of systemd's
+/// watchdog. The failure has the status that a shell reports for that signal.
+pub(crate) fn aborted() -> impl Future<Output = Failure> {
+    let mut excluded = ignored_signals();
+    excluded.extend(SIGNALS.iter().chain(&NOT_ABORTING).map(|kind| kind.as_raw()));
+    let numbers = NUMBERS.filter(|number| !excluded.contains(&i32::from(*number)));
+    let arrivals = numbers.filter_map(|number| {
+        // The C library refuses the real-time signals that it uses itself.
+        let mut signal = signal(SignalKind::from_raw(number.into())).ok()?;
+        Some(async move {
+            signal.recv().await;
+            Failure::with_status(128 + number)
+        })
+    });
+    let mut arrivals: FuturesUnordered<_> = arrivals.collect();
+    async move {
+        match arrivals.next().await {
+            Some(failure) => failure,
+            None => pending().await,
+        }
+    }
+}
+
+/// Returns the numbers of the signals that this process ignores, as it does SIGHUP under `nohup`.
+fn ignored_signals() -> Vec<i32> {
     let status = Process::myself().and_then(|process| process.status());
-    status.is_ok_and(|status| status.sigign & (1 << (Signal::HUP.as_raw() - 1)) != 0)
+    let mask = status.map_or(0, |status| status.sigign);
+    NUMBERS.filter(|number| mask & (1 << (number - 1)) != 0).map(i32::from).collect()
 }

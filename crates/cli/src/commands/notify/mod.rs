@@ -7,10 +7,12 @@ mod systemd;
 
 use std::ffi::OsString;
 use std::future::pending;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ArgGroup;
+use futures::FutureExt;
 use sd_notify::NotifyState;
 use serde_json::json;
 use tokio::sync::watch::{self, Receiver};
@@ -21,15 +23,15 @@ use self::state::{News, Quorum, State};
 use self::systemd::Systemd;
 use crate::util::cluster::Target;
 use crate::util::embedded::Demo;
-use crate::util::ending::interrupted;
+use crate::util::ending::{aborted, interrupted};
 use crate::util::failure::Failure;
 use crate::util::output::Timestamps;
 use crate::util::{log, seconds};
 
 /// Runs a command, or updates a file for keepalived, when the quorum or the membership changes.
 ///
-/// It acts once at startup, even if corosync is not running. To test a command, use --embedded: a fake
-/// cluster loses and regains quorum.
+/// It also acts at startup, even if corosync is not running, and reports an unknown quorum when it exits.
+/// To test a command, use --embedded: a fake cluster loses and regains quorum.
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("action").args(["exec", "file"]).required(true), after_help = HELP)]
 pub(crate) struct Args {
@@ -42,9 +44,12 @@ pub(crate) struct Args {
     /// Kills CMD and its descendants after this duration.
     #[arg(long, value_name = "DURATION", value_parser = seconds::positive, default_value = "60")]
     exec_timeout: Duration,
-    /// Runs CMD once more before exiting on a signal, with QUORATE=unknown and REASON=exit.
+    /// Runs CMD once more before exiting, with QUORATE=unknown and REASON=exit. This is the default.
     #[arg(long, conflicts_with = "file")]
     exec_on_exit: bool,
+    /// Exits without that run, so the last state that CMD has seen may be yes.
+    #[arg(long, conflicts_with = "file", overrides_with = "exec_on_exit")]
+    no_exec_on_exit: bool,
     /// Maintains a keepalived `track_file`: 0 if quorate, otherwise -254 (fault).
     ///
     /// It also holds -254 while the quorum is unknown, and after this program has exited or was killed.
@@ -76,7 +81,7 @@ The environment of CMD:
                 undecided   unknown: --max-undecided or --max-age has expired, or the partition cannot win
                 lost        unknown: the connection to corosync was lost
                 silent      unknown: --max-silence has expired
-                exit        unknown: this program is exiting, with --exec-on-exit
+                exit        unknown: this program is exiting
   MEMBERS       the ids of the members, as `1 2 3`; empty if unknown
   MEMBER_NAMES  their names, in the same order
   RING_ID       the id of the membership, as `1.14`; empty if unknown
@@ -87,6 +92,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     log::detach();
     let cluster = args.target.open()?;
     let interrupted = interrupted()?;
+    let aborted = aborted();
     let systemd = Systemd::new(args.systemd);
     let action = match &args.file {
         Some(path) => Action::File(Box::new(TrackFile::new(path.clone())?)),
@@ -102,11 +108,14 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             never = systemd.keep_watchdog_quiet(latest.subscribe()) => match never {},
             played = cluster.demonstrate(Demo::Repeated) => played,
             () = interrupted => Ok(()),
+            failure = aborted => Err(failure),
         }
     };
+    // However that ends, the notifier has to report it first.
+    let following = AssertUnwindSafe(following).catch_unwind().map(Ok);
     let notifier = Notifier { action, systemd: &systemd, args, json };
-    tokio::try_join!(following, notifier.run(states))?;
-    Ok(())
+    let (followed, ()) = tokio::try_join!(following, notifier.run(states))?;
+    followed.unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 enum Action {
@@ -134,9 +143,10 @@ impl Notifier<'_> {
             last = Some(state);
         }
         let state = State { quorum: Quorum::Exiting, ..states.borrow().clone() };
+        // No further signal cancels this run: timeout(1) and a closing terminal send two.
         match state.since(Some(&last.unwrap_or_default())) {
-            Some(news) if self.args.exec_on_exit => self.act(&news, pending()).await,
-            _ => Ok(()),
+            Some(news) => self.act(&news, pending()).await,
+            None => Ok(()),
         }
     }
 
@@ -150,8 +160,10 @@ impl Notifier<'_> {
         let stamp = |line: String| self.args.timestamps.add(line, json);
         self.systemd.tell(NotifyState::Status(&text));
         log::line(stamp(if json { news.to_json().to_string() } else { text }));
+        let is_exiting = matches!(news.state.quorum, Quorum::Exiting);
         let exec = match &mut self.action {
             Action::File(file) => return file.set(news.state.quorum.is_quorate()),
+            Action::Exec(_) if is_exiting && self.args.no_exec_on_exit => return Ok(()),
             Action::Exec(exec) => exec,
         };
         if let Err(problem) = exec.run(news, cancelled).await {

@@ -2,8 +2,9 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{self, Sender, channel};
 use std::thread;
+use std::time::Duration;
 
 use sd_notify::NotifyState;
 use tokio::sync::watch::Receiver;
@@ -15,23 +16,35 @@ use crate::util::log;
 /// The variables that systemd sets for a service, and not for the commands it runs.
 pub(super) const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC"];
 
+/// How long the process waits at exit for its last status to be sent.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// systemd. A thread of its own writes to it, because that blocks while systemd does not read.
 #[derive(Debug)]
-pub(super) struct Systemd(Sender<String>);
+pub(super) struct Systemd {
+    /// `None` once the thread has been told to end.
+    sender: Option<Sender<String>>,
+    /// Disconnects when the thread has ended.
+    ended: mpsc::Receiver<Infallible>,
+}
 
 impl Systemd {
     /// With `is_wanted` false it is told nothing.
     pub(super) fn new(is_wanted: bool) -> Self {
         let (sender, messages) = channel();
+        let (running, ended) = channel();
         if is_wanted {
-            thread::spawn(move || messages.iter().for_each(|message: String| notify(&message)));
+            thread::spawn(move || {
+                messages.iter().for_each(|message: String| notify(&message));
+                drop(running);
+            });
         }
-        Self(sender)
+        Self { sender: Some(sender), ended }
     }
 
     pub(super) fn tell(&self, what: NotifyState<'_>) {
         // Without a thread nothing receives it.
-        let _sent = self.0.send(what.to_string());
+        let _sent = self.sender.as_ref().map(|sender| sender.send(what.to_string()));
     }
 
     /// Keeps the watchdog of the service (`WatchdogSec=`) quiet, for ever, unless corosync is silent.
@@ -43,6 +56,13 @@ impl Systemd {
             }
             sleep(time / 2).await;
         }
+    }
+}
+
+impl Drop for Systemd {
+    fn drop(&mut self) {
+        self.sender = None;
+        let _ = self.ended.recv_timeout(FLUSH_TIMEOUT);
     }
 }
 

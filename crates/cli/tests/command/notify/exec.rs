@@ -78,7 +78,7 @@ fn hook_ends_on_the_latest_state_after_a_burst() {
     mark.wait_until_gone();
     let lines = lines(&log);
     assert!(!lines.contains(&"two at once".to_owned()), "{lines:?}");
-    assert_eq!(lines.last(), Some(&expected), "nothing comes after the last state");
+    assert!(lines.ends_with(&[expected, "unknown , ".into()]), "only the exit follows: {lines:?}");
     println!("{} commands for 1001 changes", lines.len());
 }
 
@@ -133,7 +133,7 @@ fn hung_hook_is_killed_with_its_children() {
         let log = dir.path().join("log");
         let fake = start_fake(&service);
         let mut notify = notify(&service);
-        let notify = mark.put_on(&mut notify).env("LOG", &log);
+        let notify = mark.put_on(&mut notify).env("LOG", &log).arg("--no-exec-on-exit");
         let mut notify =
             Running::start(notify.args(["--exec-timeout", limit, "--exec", "sh", "-c", HANGS]));
         let mut times_out = || {
@@ -161,8 +161,9 @@ fn hook_does_not_outlive_notify() {
         let log = dir.path().join(format!("{signal:?}"));
         let mark = Mark::new("ends");
         let mut notify = notify(&service);
-        let notify = mark.put_on(&mut notify).env("LOG", &log).args(["--exec", "sh", "-c", HANGS]);
-        let mut notify = Running::start(notify);
+        let notify = mark.put_on(&mut notify).env("LOG", &log);
+        let mut notify =
+            Running::start(notify.args(["--no-exec-on-exit", "--exec", "sh", "-c", HANGS]));
         wait_until("the command runs", || !lines(&log).is_empty());
         notify.signal(signal);
         assert_eq!(notify.wait(), (signal != Signal::KILL).then_some(0));

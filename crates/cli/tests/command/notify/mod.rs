@@ -1,6 +1,7 @@
 //! `quorate notify` on fake clusters.
 
 mod exec;
+mod exit;
 mod safety;
 mod systemd;
 

@@ -50,6 +50,7 @@ fn actions_run_while_output_is_full_or_closed() {
         wait_for_line(&log, "no");
         running.iter().for_each(|(process, _)| process.terminate());
         running.iter_mut().for_each(|(process, _)| assert_eq!(process.wait(), Some(0)));
+        assert_eq!(lines(&log), ["unknown"]);
     }
 }
 
@@ -95,19 +96,6 @@ fn every_fatal_signal_withdraws_the_reported_quorum() {
     }
 }
 
-#[test]
-fn exec_on_exit_runs_the_hook_a_last_time() {
-    let service = service("last-run");
-    let dir = tempdir().unwrap();
-    let _fake = start_fake(&service);
-    let log = dir.path().join("log");
-    let words = ["--exec-on-exit", "--exec", "sh", "-c", r#"echo "$QUORATE $REASON" >>"$0""#];
-    let running = Running::start(notify(&service).args(words).arg(&log));
-    wait_for_line(&log, "yes start");
-    drop(running);
-    assert_eq!(lines(&log), ["yes start", "unknown exit"]);
-}
-
 /// Creates the file `$0`, and hangs.
 const INNER: &str = r#"sh -c ': >"$0"; exec sleep 600' "$0""#;
 
@@ -132,7 +120,8 @@ fn a_timeout_reaches_processes_outside_the_group() {
     for (index, script) in escaping_hooks().iter().enumerate() {
         let started = dir.path().join(index.to_string());
         with_enough_time(|limit| {
-            let words = ["--exec-timeout", limit, "--exec", "sh", "-c", script];
+            let words =
+                ["--exec-timeout", limit, "--no-exec-on-exit", "--exec", "sh", "-c", script];
             let mut running =
                 Running::start(mark.put_on(&mut notify(&service)).args(words).arg(&started));
             running.wait_for("the timeout", |line| line["problem"] == "timed out");
@@ -190,8 +179,8 @@ fn a_daemon_outlives_the_hook_that_started_it() {
     let file = dir.path().join("file");
     let daemon = r#"sh -c ': >"$0"; while [ -e "$0" ]; do sleep .01; done; : >"$0.done"' "$0""#;
     let script = format!(r#"setsid {daemon} & until [ -e "$0" ]; do sleep .01; done; exit 7"#);
-    let mut running =
-        Running::start(notify(&service).args(["--exec", "sh", "-c", &script]).arg(&file));
+    let words = ["--no-exec-on-exit", "--exec", "sh", "-c", &script];
+    let mut running = Running::start(notify(&service).args(words).arg(&file));
     running.wait_for("its end", |line| line["event"] == "failed");
     fs::remove_file(&file).unwrap();
     wait_until("the daemon reacts", || file.with_extension("done").exists());

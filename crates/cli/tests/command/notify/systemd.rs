@@ -11,8 +11,8 @@ use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::process::Running;
 use tempfile::tempdir;
 
-use super::notify_with_defaults;
-use crate::support::{quorate, service};
+use super::{notify, notify_with_defaults};
+use crate::support::{quorate, service, start_fake};
 
 /// A mock service manager, with the messages that it has received.
 struct Manager(Receiver<String>);
@@ -96,4 +96,18 @@ fn missing_notify_socket_is_not_an_error() {
     notify.wait_for("the first state", |line| line["quorate"] == "unknown");
     notify.signal(Signal::TERM);
     assert_eq!((notify.stderr_line(), notify.wait()), (None, Some(0)));
+}
+
+#[test]
+fn the_last_status_is_unknown() {
+    let corosync = service("notify-last-status");
+    let dir = tempdir().unwrap();
+    let _fake = start_fake(&corosync);
+    let mut notify = notify(&corosync);
+    notify.args(["--systemd", "--file"]).arg(dir.path().join("file"));
+    let manager = Manager::start(&dir.path().join("socket"), &mut notify);
+    let notify = Running::start(&mut notify);
+    manager.wait_for("STATUS=quorate");
+    notify.terminate();
+    manager.wait_for("STATUS=unknown: exiting");
 }
