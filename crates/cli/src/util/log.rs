@@ -4,7 +4,7 @@
 //! are dropped and counted.
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
@@ -62,10 +62,9 @@ pub(crate) fn subscribe(forwarded: Option<&str>) {
     }
 }
 
-/// Discards the rest of the log that `RUST_LOG` selects, if standard error is a terminal.
-/// Diagnostics are still written.
-pub(crate) fn mute_on_terminal() {
-    IS_MUTED.store(io::stderr().is_terminal(), Ordering::Relaxed);
+/// Discards the rest of the log that `RUST_LOG` selects. Diagnostics are still written.
+pub(crate) fn mute() {
+    IS_MUTED.store(true, Ordering::Relaxed);
 }
 
 /// Parses `RUST_LOG`. An invalid value is ignored, since it may be meant for another program.

@@ -281,6 +281,23 @@ fn log_of_the_full_screen_reaches_a_file_or_a_pipe() {
 }
 
 #[test]
+fn log_of_the_full_screen_reaches_only_another_terminal() {
+    let (Some(tmux), Some(other)) = (Tmux::start(), Tmux::start()) else { return };
+    for (index, terminal) in ["/dev/tty".into(), other.variables("#{pane_tty}")].iter().enumerate()
+    {
+        let service = service(&format!("top-log-other-{index}"));
+        let fake = start_fake(&service);
+        tmux.enter(&format!("RUST_LOG=trace {} 2>{terminal}", top(&service)));
+        assert_readable(&tmux, &fake);
+        tmux.press("q");
+        tmux.assert_restored(0);
+    }
+    wait_until("the log is on the other terminal", || {
+        other.run(&["capture-pane", "-pJ", "-S-"]).contains(LOGGED)
+    });
+}
+
+#[test]
 fn log_reaches_the_terminal_without_the_full_screen() {
     let Some(tmux) = Tmux::start() else { return };
     let service = service("top-log-plain");

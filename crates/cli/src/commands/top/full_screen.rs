@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use super::summary;
-use super::terminal::{Size, Terminal};
+use super::terminal::{self, Size, Terminal};
 use crate::model::state::{Quorum, State};
 use crate::util::cluster::Cluster;
 use crate::util::failure::{Exit, Failure};
@@ -39,7 +39,9 @@ pub(super) async fn run(cluster: &Cluster, interval: Duration) -> Result<(), Fai
     // `Ending` handles the signals that ask for a clean exit.
     let mut aborted = signal(SignalKind::from_raw(Signal::ABORT.as_raw()))?;
     // The log would scroll the screen, of which only the changed rows are drawn again.
-    log::mute_on_terminal();
+    if terminal::shows_stderr() {
+        log::mute();
+    }
     let mut terminal = Terminal::open()?;
     let mut events = terminal.events();
     let mut view = View {

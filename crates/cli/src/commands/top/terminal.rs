@@ -1,6 +1,9 @@
 //! The terminal in raw mode, on its alternate screen.
 
-use std::io::{self, IsTerminal, Write, stdin, stdout};
+use std::fs::File;
+use std::io::{self, IsTerminal, Write, stderr, stdin, stdout};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, panic, thread};
 
@@ -25,6 +28,17 @@ static IS_ENTERED: AtomicBool = AtomicBool::new(false);
 pub(super) fn is_interactive() -> bool {
     let is_dumb = env::var_os("TERM").is_some_and(|name| name == "dumb");
     stdin().is_terminal() && stdout().is_terminal() && !is_dumb && !is_in_background()
+}
+
+/// Whether standard error goes to the terminal of standard output.
+pub(super) fn shows_stderr() -> bool {
+    // Only the controlling terminal tells its foreground. As /dev/tty, it has another device number.
+    let is_controlling = tcgetpgrp(stdout()).is_ok() && tcgetpgrp(stderr()).is_ok();
+    is_controlling || device(stdout().as_fd()).ok() == device(stderr().as_fd()).ok()
+}
+
+fn device(stream: BorrowedFd<'_>) -> io::Result<u64> {
+    Ok(File::from(stream.try_clone_to_owned()?).metadata()?.rdev())
 }
 
 fn is_in_background() -> bool {
