@@ -1,7 +1,7 @@
 //! The exporter on fake clusters.
 
-use std::io::Read;
-use std::net::TcpStream;
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use quorate_fixtures::live::wait_until;
@@ -153,6 +153,17 @@ fn index_health_and_metrics_pages_are_served() {
     assert!(get("/healthz").head.contains(" 200 "));
     assert!(get("/-/ready").head.contains(" 200 "));
     assert!(get("/nonsense").head.contains(" 404 "));
+}
+
+#[test]
+fn a_client_that_shuts_its_sending_side_gets_the_metrics() {
+    let exporter = Exporter::start("--embedded");
+    let mut stream = TcpStream::connect(exporter.address()).unwrap();
+    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    stream.shutdown(Shutdown::Write).unwrap();
+    let response = std::io::read_to_string(stream).unwrap();
+    assert!(response.contains("\nquorate_up 1\n"), "{response}");
 }
 
 #[test]

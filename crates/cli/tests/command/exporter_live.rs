@@ -1,11 +1,12 @@
 //! The exporter on real corosyncs, next to corosync's own tools.
 
+use std::thread::sleep;
 use std::time::Duration;
 
 use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
 use votequorum::{Client, Vote};
 
-use crate::corosync::stable_cluster;
+use crate::corosync::{output, stable_cluster, text};
 use crate::exporter_process::{Exporter, Metrics};
 use quorate_tests::live::{Cluster, Node, skip_unless, time_shared};
 
@@ -171,6 +172,32 @@ fn a_node_that_is_stopped_killed_and_restarted() {
     compare(&node, &exporter);
     assert_eq!(exporter.scrape().value("quorate_reconnects_total", &[]), Some(1.0));
     assert_eq!(exporter.terminate(), Some(0));
+}
+
+#[test]
+#[ignore = "slow"]
+fn pauses_are_counted_across_cleared_statistics() {
+    skip_unless!(available(&TOOLS));
+    let node = Node::start(&Config::single(QbIpcType::Shm).token(Duration::from_secs(1)));
+    let exporter = Exporter::start_in(node.corosync().namespace(), "--timeout 1min");
+    let count_after_a_pause = || {
+        text(&node, "cmap clear schedmiss --timeout 1min");
+        // This sleep is the fault.
+        node.corosync().signal(Signal::STOP);
+        sleep(Duration::from_millis(1500));
+        node.corosync().signal(Signal::CONT);
+        wait_until("corosync has recorded the pause", || {
+            output(&node, "cmap get --stats stats.schedmiss.0.delay").status.success()
+        });
+        let mut count = None;
+        wait_until("the pauses are read", || {
+            count = exporter.scrape().value("quorate_pauses_total", &[]);
+            count.is_some()
+        });
+        count
+    };
+    let first = count_after_a_pause();
+    assert!(first > Some(0.0) && count_after_a_pause() > first, "{first:?}");
 }
 
 #[test]

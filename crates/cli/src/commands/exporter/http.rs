@@ -157,6 +157,7 @@ async fn serve_one(stream: TcpStream, router: Router, mut is_crowded: watch::Rec
         .header_read_timeout(IO_TIMEOUT)
         .max_buf_size(MAX_HEADER_BYTES)
         .keep_alive(false)
+        .half_close(true)
         .serve_connection(TokioIo::new(stream), service);
     let is_evicted = async {
         sleep(CROWDED_TIMEOUT).await;

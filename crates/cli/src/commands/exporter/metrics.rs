@@ -12,7 +12,7 @@ use votequorum::Monitor;
 
 use super::history::History;
 use super::page::Scrape;
-use super::reading::{Clients, Pauses, Problem, Reading, Silence, before};
+use super::reading::{Clients, PauseCounter, Problem, Reading, Silence, before};
 use crate::model::state::{Quorate, Quorum};
 use crate::util::cluster::Cluster;
 use crate::util::log;
@@ -26,7 +26,7 @@ pub(super) struct Metrics {
     /// Bounds the memory of concurrent scrapes.
     scrapes: Arc<Semaphore>,
     history: Arc<OnceLock<History>>,
-    pauses: Arc<Mutex<Pauses>>,
+    pauses: Arc<Mutex<PauseCounter>>,
     /// How long corosync took to answer.
     answers: Histogram,
     pub(super) timeout: Duration,
@@ -85,11 +85,10 @@ impl Metrics {
             "How long corosync took to answer whether the partition is quorate",
             self.answers.clone(),
         );
-        let pauses = reading.pauses.as_ref().map(|kept| {
-            let mut pauses = self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
-            pauses.update(kept);
-            *pauses
-        });
+        let pauses = reading
+            .pauses
+            .as_ref()
+            .map(|kept| self.pauses.lock().unwrap_or_else(PoisonError::into_inner).update(kept));
         // Growing it would copy the page, and leave the smaller buffers in the heap.
         let nodes = reading.config.as_ref().map_or(0, |config| config.nodes.len());
         let mut text = String::with_capacity((16 + nodes) * 1024);

@@ -296,7 +296,7 @@ fn encode_pauses(pauses: &Pauses, page: &mut Page<'_>) -> fmt::Result {
     page.counter(
         "quorate_pauses",
         "How often corosync was not scheduled for most of the token timeout.",
-        [([], pauses.count as u64)],
+        [([], pauses.count)],
     )?;
     page.gauge(
         "quorate_last_pause_seconds",

@@ -1,6 +1,6 @@
 //! What one scrape reads from corosync, and the clients that read it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -323,23 +323,34 @@ fn service(key: &str) -> String {
     name.map_or_else(|| number.to_owned(), |name| (*name).to_owned())
 }
 
-/// Counts corosync's scheduling pauses across scrapes, since it keeps only the last few.
-#[derive(Clone, Copy, Debug, Default)]
+/// Counts corosync's scheduling pauses across scrapes. It keeps only the last few, and forgets them when
+/// its statistics are cleared.
+#[derive(Debug, Default)]
+pub(super) struct PauseCounter {
+    count: u64,
+    /// When the latest counted pauses ended. They are more than corosync keeps, because a concurrent
+    /// scrape can bring an older list. Their order says nothing, since the clock can be set back.
+    counted: VecDeque<Duration>,
+}
+
+/// The pauses, as one scrape reports them.
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Pauses {
-    pub(super) count: usize,
+    pub(super) count: u64,
     pub(super) last: Pause,
 }
 
-impl Pauses {
+impl PauseCounter {
     /// Adds the pauses that corosync keeps now, the latest first.
-    pub(super) fn update(&mut self, kept: &[Pause]) {
-        let last = kept.first().copied().unwrap_or_default();
-        if kept.len() < Pause::KEPT {
-            *self = Self { count: kept.len(), last };
-        } else if last.ended > self.last.ended {
-            let new = kept.iter().filter(|pause| pause.ended > self.last.ended).count();
-            *self = Self { count: kept.len().max(self.count + new), last };
+    pub(super) fn update(&mut self, kept: &[Pause]) -> Pauses {
+        for pause in kept.iter().rev() {
+            if !self.counted.contains(&pause.ended) {
+                self.counted.push_front(pause.ended);
+                self.count += 1;
+            }
         }
+        self.counted.truncate(2 * Pause::KEPT);
+        Pauses { count: self.count, last: kept.first().copied().unwrap_or_default() }
     }
 }
 
@@ -348,13 +359,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_are_counted_beyond_those_that_corosync_keeps() {
-        let mut pauses = Pauses::default();
-        // The fifth is a concurrent scrape that ends late, the last a restart of corosync.
-        for (total, count) in [(0, 0), (3, 3), (12, 12), (14, 14), (13, 14), (15, 15), (1, 1)] {
+    fn each_pause_is_counted_once() {
+        let mut counter = PauseCounter::default();
+        for (case, times, count) in [
+            ("none", 0..0, 0),
+            ("the first", 101..104, 3),
+            ("more than corosync keeps", 101..113, 12),
+            ("two more", 101..115, 14),
+            ("a concurrent scrape that ends late", 101..114, 14),
+            ("one more", 101..116, 15),
+            ("cleared, and two more", 116..118, 17),
+            ("cleared, and as many again", 118..120, 19),
+            ("cleared", 0..0, 19),
+            ("the clock was set back", 1..2, 20),
+        ] {
             let pause = |at| Pause { ended: Duration::from_secs(at), ..Pause::default() };
-            pauses.update(&(1..=total).rev().take(Pause::KEPT).map(pause).collect::<Vec<_>>());
-            assert_eq!(pauses.count, count);
+            let kept: Vec<_> = times.rev().take(Pause::KEPT).map(pause).collect();
+            let pauses = counter.update(&kept);
+            assert_eq!(pauses.count, count, "{case}");
+            assert_eq!(pauses.last.ended.is_zero(), kept.is_empty(), "{case}");
         }
     }
 }
