@@ -1,5 +1,6 @@
 //! `quorate doctor`: its findings on the fake, and on real daemons with injected faults.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
@@ -120,6 +121,33 @@ impl Report {
             "{:?}",
             self.findings
         );
+    }
+}
+
+/// The more space is left, the more of the connections fit.
+#[test]
+fn full_shared_memory_repeats_no_finding() {
+    skip_unless!(available(&["unshare"]));
+    let script = r#"mount -t tmpfs -o size=8m none /dev/shm || exit
+        "$0" fake corosync --service full >/dev/null &
+        "$0" wait --service full --timeout 1min >/dev/null || exit
+        for free in 300 1200 2400; do
+            head -c $((8192 - free))K /dev/zero >/dev/shm/filler
+            "$0" doctor --json --service full
+        done"#;
+    let mut command = Command::new("unshare");
+    // The fake ends with the pid namespace.
+    command.args(["--pid", "--fork", "--mount-proc", "--net", "sh", "-c", script, crate::QUORATE]);
+    let output = command.output().unwrap();
+    let reports = json_lines(&output);
+    assert_eq!(reports.len(), 3, "{output:?}");
+    for report in reports {
+        let findings = report["findings"].as_array().unwrap();
+        assert!(report.to_string().contains("No space left"), "{report}");
+        let distinct: BTreeSet<_> = findings.iter().map(Value::to_string).collect();
+        assert_eq!(distinct.len(), findings.len(), "{report}");
+        let is_refusal = |found: &&Value| found["remedy"].to_string().contains("is full");
+        assert!(findings.iter().filter(is_refusal).count() <= 1, "{report}");
     }
 }
 

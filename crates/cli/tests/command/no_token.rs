@@ -16,6 +16,9 @@ use crate::notify::wait_for;
 use crate::remedies::shell;
 use crate::support::{RunCommand, quorate, service, start_fake};
 
+const DROP_UDP: &str =
+    "add table inet f { chain c { type filter hook input priority 0; meta l4proto udp drop; }; }";
+
 fn assert_all_commands_report_undecided(
     run: impl Fn(&str) -> Output,
     mut notify: Running,
@@ -77,15 +80,38 @@ fn lost_token_is_undecided_behind_a_real_firewall() {
     });
     let namespace = nodes[2].namespace();
     nodes[2].wait_until("all are members", || Report::of_node(&nodes[2]).exit == Some(0));
-    let rule = "add table inet f { chain c { type filter hook input priority 0; meta l4proto udp drop; }; }";
     assert_all_commands_report_undecided(
         |words| namespace.run(|| quorate(words).output().unwrap()),
         namespace.run(|| Running::start(notify().args(["--exec", "true"]))),
         &Exporter::start_in(namespace, ""),
-        || assert!(namespace.command("nft").arg(rule).status().unwrap().success()),
+        || assert!(namespace.command("nft").arg(DROP_UDP).status().unwrap().success()),
     );
     let rules = shell(&nodes[2], &Report::of_node(&nodes[2]).command("quorum", "nft"));
     assert!(String::from_utf8_lossy(&rules.stdout).contains("udp drop"), "{rules:?}");
     assert!(shell(&nodes[2], "nft insert rule inet f c udp dport 5405 accept").status.success());
     nodes[2].wait_until("it has the token", || Report::of_node(&nodes[2]).exit == Some(0));
+}
+
+#[test]
+fn doctor_names_a_firewall_that_udpu_has_started_behind() {
+    skip_unless!(available(&["corosync", "nft"]));
+    let network = Network::new(1);
+    let node = Corosync::new(&Config::cluster(QbIpcType::Shm, 1), Arc::clone(network.namespace(1)));
+    for (from, to) in [("knet", "udpu"), ("aes256", "none"), ("sha256", "none")] {
+        node.edit_config(from, to);
+    }
+    assert!(node.namespace().command("nft").arg(DROP_UDP).status().unwrap().success());
+    node.start();
+    let doctor = || {
+        let mut doctor = quorate("doctor --json --timeout 500ms");
+        Report::of(&node.namespace().run(|| doctor.output().unwrap()))
+    };
+    node.wait_until("it listens", || doctor().has_problem("services", "no connection within"));
+    let report = doctor();
+    assert!(report.has_problem("services", "firewall"), "{report:?}");
+
+    let rules = shell(&node, &report.command("services", "nft"));
+    assert!(String::from_utf8_lossy(&rules.stdout).contains("udp drop"), "{rules:?}");
+    assert!(shell(&node, "nft insert rule inet f c udp dport 5405 accept").status.success());
+    node.wait_until("it answers", || !doctor().problems().contains(&"services"));
 }

@@ -23,7 +23,9 @@ pub(super) async fn check(cluster: &Cluster, adviser: Adviser<'_>) -> Option<Fin
                 .advise(Action::RestartHere, "restart corosync on this node")
                 .after("programs that wait for every member can hang; "),
         )),
-        Err(error) => Some(Finding::not_looked_at(Check::Delivery, &error)),
+        Err(error) => {
+            Some(Finding::not_looked_at(Check::Nodes, &error).about("ghosts in process groups"))
+        }
     }
 }
 

@@ -50,56 +50,78 @@ fn let_in(map: &Map) -> Vec<String> {
 /// Which services answer. `is_running` says that corosync was seen to run, and not to be stopped.
 pub(crate) fn services(answers: &Answers, is_running: bool) -> Vec<Finding> {
     let services = answers.services();
-    let names = |failed: bool| {
-        let names = services.iter().filter(|(_, error)| error.is_some() == failed);
-        names.map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+    let all = services.map(|(name, _)| name);
+    let failed: Vec<_> =
+        services.into_iter().filter_map(|(name, error)| Some((name, error?))).collect();
+    let Some(&(_, first)) = failed.first() else {
+        return vec![Finding::ok(Check::Services, format!("{} answer", all.join(", ")))];
     };
-    let mut failed =
-        services.iter().filter_map(|(name, error)| Some((*name, (*error)?))).peekable();
-    let Some((_, first)) = failed.peek() else {
-        return vec![Finding::ok(Check::Services, format!("{} answer", names(false)))];
-    };
-    if names(false).is_empty() {
-        // For one reason, which is shown once.
-        let what = format!("{} do not answer: {}", names(true), reason(first));
+    if failed.len() == all.len() {
         let remedy = match first.is_timeout() {
             true if is_running => unresponsive_causes(),
             _ => remedy(first).into(),
         };
-        return vec![Finding::problem(Check::Services, what, remedy)];
+        return vec![no_answer(&all, first, remedy)];
     }
-    failed.map(|(name, error)| one(name, error, answers)).collect()
+
+    let mut findings = Vec::new();
+    let mut causes: Vec<(&Error, Vec<&str>)> = Vec::new();
+    for (name, error) in failed {
+        if let Some(finding) = explained(name, error, answers) {
+            findings.push(finding);
+            continue;
+        }
+        match causes.iter_mut().find(|(cause, _)| has_same_cause(cause, error)) {
+            Some((_, names)) => names.push(name),
+            None => causes.push((error, vec![name])),
+        }
+    }
+    findings
+        .extend(causes.iter().map(|(error, names)| no_answer(names, error, remedy(error).into())));
+    findings
+}
+
+/// Reports services that fail for one reason, which is shown once.
+fn no_answer(names: &[&str], error: &Error, remedy: Remedy) -> Finding {
+    let verb = if names.len() == 1 { "does" } else { "do" };
+    let what = format!("{} {verb} not answer: {}", names.join(", "), reason(error));
+    Finding::problem(Check::Services, what, remedy)
+}
+
+/// The messages name their services, so only the hints can be compared.
+fn has_same_cause(error: &Error, other: &Error) -> bool {
+    let hints = error.hint().zip(other.hint());
+    error.kind() == other.kind() && hints.is_some_and(|(own, other)| own.text() == other.text())
 }
 
 /// Why a corosync that runs may let no client in.
 fn unresponsive_causes() -> Remedy {
     let address = "it has started with an address that this host lacks: correct any that `config` \
         reports, and restart corosync";
+    let firewall = "with udpu, it has started behind a firewall: allow its UDP port (5405) in both \
+        directions, also on `lo` (`nft list ruleset`)";
     let mtu = format!("the path MTU is too small: try {} with each node", mtu_test("ADDRESS"));
-    Remedy::causes("possible causes", ["corosync is overloaded", address, &mtu])
+    Remedy::causes("possible causes", ["corosync is overloaded", address, firewall, &mtu])
 }
 
-/// A service that does not answer, while others do.
-fn one(name: &str, error: &Error, answers: &Answers) -> Finding {
+/// Reports a service that does not answer, if the answers of the others show why.
+fn explained(name: &str, error: &Error, answers: &Answers) -> Option<Finding> {
     let provider = answers.cmap.as_ref().ok().map(|(map, _)| map.text("quorum.provider"));
     match provider {
         Some(provider) if name == "votequorum" && provider != Some("corosync_votequorum") => {
             let provider = provider.unwrap_or("not set");
-            Finding::problem(
+            Some(Finding::problem(
                 Check::Services,
                 format!("votequorum is unavailable: `quorum.provider` is {provider}"),
                 "set `provider: corosync_votequorum` in `quorum` of corosync.conf, and restart \
                  corosync. Until then every partition can count as quorate",
-            )
+            ))
         }
-        _ if answers.is_suspended(error) => Finding::note(
+        _ if answers.is_suspended(error) => Some(Finding::note(
             Check::Services,
             format!("{name} is suspended while the quorum is undecided"),
-        ),
-        _ => {
-            let what = format!("{name} does not answer: {}", reason(error));
-            Finding::problem(Check::Services, what, remedy(error))
-        }
+        )),
+        _ => None,
     }
 }
 
