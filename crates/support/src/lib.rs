@@ -7,6 +7,9 @@
 
 pub mod duration;
 pub mod escape;
+#[cfg(feature = "text")]
+#[doc(hidden)]
+pub mod input;
 #[cfg(feature = "tcp")]
 #[doc(hidden)]
 pub mod tcp;

@@ -215,9 +215,10 @@ impl Drain {
 pub(crate) struct Cpg {
     #[arg(value_parser = value_parser!(u64).range(1..))]
     n: u64,
-    /// How long the messages are. Several lengths, with commas between them, are measured one after
-    /// the other.
+    /// How long the messages are, up to 16 MiB. Several lengths, with commas between them, are measured
+    /// one after the other.
     #[arg(long, value_name = "BYTES", default_value = "64", value_delimiter = ',')]
+    #[arg(value_parser = value_parser!(u32).range(..=16 << 20))]
     size: Vec<u32>,
 }
 

@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 pub(crate) use quorate_support::escape::unescaped;
+use quorate_support::input::excerpt_bytes;
 use serde_json::Value as Json;
 
 /// For people: in quotes, with an escape for each byte that is no text. It has no line break, and
@@ -24,6 +25,11 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
         chunk.invalid().iter().for_each(|byte| push(&mut text, format_args!("\\x{byte:02x}")));
     }
     text + "\""
+}
+
+/// Like [`quoted`], for input in an error: the middle of a long one is left out.
+pub(crate) fn quoted_excerpt(bytes: &[u8]) -> String {
+    quoted(&excerpt_bytes(bytes))
 }
 
 /// As corosync's tools print bytes: ASCII as it is, and others as `\x00`. Where C's `char` has a sign, as

@@ -6,25 +6,24 @@ use std::os::fd::AsFd;
 use std::path::Path;
 use std::{iter, thread};
 
-use quorate_support::text;
+use quorate_support::{input, text};
 use tokio::sync::mpsc;
 
-use crate::util::bytes::quoted;
+use crate::util::bytes::quoted_excerpt;
 use crate::util::failure::Failure;
 
 /// Reads a file of at most `limit` bytes; `-` is standard input.
 pub(crate) fn read(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
+    let failure = |error: io::Error| match error.kind() {
+        io::ErrorKind::FileTooLarge => Failure::usage(error),
+        _ => error.into(),
+    };
     if path == Path::new("-") {
-        return read_all(io::stdin(), limit).map_err(|failure| failure.about("standard input"));
+        return input::read(io::stdin(), limit)
+            .map_err(|error| failure(error).about("standard input"));
     }
-    let bytes = File::open(path).map_err(Failure::from).and_then(|file| read_all(file, limit));
-    bytes.map_err(|failure| failure.about(quoted(path.as_os_str().as_encoded_bytes())))
-}
-
-fn read_all(source: impl Read, limit: usize) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
-    within(bytes, limit)
+    let bytes = File::open(path).and_then(|file| input::read(file, limit));
+    bytes.map_err(|error| failure(error).about(quoted_excerpt(path.as_os_str().as_encoded_bytes())))
 }
 
 /// Whether standard input is a regular file, which can be read to its end without waiting.
@@ -42,17 +41,19 @@ pub(crate) fn lines(limit: usize) -> impl Iterator<Item = Result<Vec<u8>, Failur
     })
 }
 
-/// Like [`lines`], but decoded as text. `number` lines have been read already.
+/// Like [`lines`], but of any source, decoded as text, and with their numbers. `number` lines have been
+/// read already.
 ///
-/// It reads ahead, so it takes all the rest of standard input.
+/// It reads ahead, so it takes all the rest of the source.
 pub(crate) fn text_lines(
+    source: impl Read,
     mut number: usize,
     limit: usize,
-) -> impl Iterator<Item = Result<Vec<u8>, Failure>> {
-    let mut source = BufReader::new(text::decoder(io::stdin()));
+) -> impl Iterator<Item = Result<(usize, Vec<u8>), Failure>> {
+    let mut source = BufReader::new(text::decoder(source));
     iter::from_fn(move || {
         number += 1;
-        next_line(&mut source, number, limit)
+        Some(next_line(&mut source, number, limit)?.map(|line| (number, line)))
     })
 }
 
@@ -68,13 +69,18 @@ fn next_line(
         Ok(_) => {}
         Err(error) => return Some(Err(error.into())),
     }
-    Some(within(line, limit).map_err(|failure| failure.about(format!("line {number}"))))
+    if line.len() > limit {
+        return Some(Err(Failure::usage(format!(
+            "line {number}: exceeds the limit of {limit} bytes"
+        ))));
+    }
+    Some(Ok(line))
 }
 
 /// Runs blocking reads on their own thread, up to the first error.
-pub(crate) fn in_background(
-    reads: impl Iterator<Item = Result<Vec<u8>, Failure>> + Send + 'static,
-) -> mpsc::Receiver<Result<Vec<u8>, Failure>> {
+pub(crate) fn in_background<T: Send + 'static>(
+    reads: impl Iterator<Item = Result<T, Failure>> + Send + 'static,
+) -> mpsc::Receiver<Result<T, Failure>> {
     let (sender, receiver) = mpsc::channel(8);
     thread::spawn(move || {
         for read in reads {
@@ -85,11 +91,4 @@ pub(crate) fn in_background(
         }
     });
     receiver
-}
-
-fn within(bytes: Vec<u8>, limit: usize) -> Result<Vec<u8>, Failure> {
-    if bytes.len() > limit {
-        return Err(Failure::usage(format!("exceeds the limit of {limit} bytes")));
-    }
-    Ok(bytes)
 }

@@ -93,6 +93,29 @@ fn script_accepts_escapes_in_group_names() {
 }
 
 #[test]
+fn clients_see_no_state_between_steps_without_a_wait() {
+    let dir = tempfile::tempdir().unwrap();
+    let service = service("script-atomic");
+    let script = script(dir.path(), &("leave 3\njoin 3\n".repeat(300) + "leave 2\nleave 3"));
+    let _fake = start(&["--service", &service, "--script", &script]);
+    let output = quorate("status --json --timeout 1min --service").arg(&service).output().unwrap();
+    assert_eq!(json_lines(&output)[0]["total_votes"], 1, "{output:?}");
+}
+
+#[test]
+fn signal_ends_a_script_without_a_wait() {
+    let dir = tempfile::tempdir().unwrap();
+    // The last step would warn that it reaches nobody.
+    let script = script(dir.path(), &("leave 3\njoin 3\n".repeat(20_000) + "fault die"));
+    let mut command = quorate("fake corosync --nodes 9 --service");
+    let mut fake =
+        Running::start_with_stderr(command.args([&service("long"), "--script", &script]));
+    fake.line().expect("the fake reports that it is serving");
+    fake.terminate();
+    assert_eq!((fake.stderr_line(), fake.wait()), (None, Some(0)));
+}
+
+#[test]
 fn script_injects_faults() {
     let dir = tempfile::tempdir().unwrap();
     let service = service("faults");

@@ -12,11 +12,14 @@ use quorate_support::text;
 use super::change::{check_deletion, delete};
 use super::format::parse_type;
 use super::set::{self, set};
-use crate::util::bytes::quoted;
+use crate::util::bytes::quoted_excerpt;
 use crate::util::failure::Failure;
 use crate::util::input;
 
 const MAX_FILE: usize = 16 * 1024 * 1024;
+
+/// The limit on all `bin` values together, which are in memory until every line has been checked.
+const MAX_BINARIES: usize = 16 * 1024 * 1024;
 
 /// Sets and deletes keys from a file, like `corosync-cmapctl -p`.
 ///
@@ -34,7 +37,8 @@ The file has a line for each change:
   KEY TYPE VALUE   sets a key, as `quorate cmap set`; VALUE is the rest of the line, even a #
   ^KEY             deletes a key, if it exists
   ^^PREFIX         deletes all keys with this prefix
-Empty lines, and those that begin with #, are skipped.";
+Empty lines, and those that begin with #, are skipped. The file may have up to 16 MiB, and so may
+its bin values together.";
 
 enum Change {
     Set(Key, Value),
@@ -45,11 +49,22 @@ impl Load {
     pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
         let content = text::decode(&input::read(&self.file, MAX_FILE)?).map_err(Failure::usage)?;
         let mut changes = Vec::new();
+        let mut binaries = 0;
         for (number, line) in (1..).zip(content.split(|byte| *byte == b'\n')) {
             let line = text::statement(line).map_err(Failure::usage).map_err(at(number))?;
-            if !line.is_empty() {
-                changes.push((number, self.parse(line).map_err(at(number))?));
+            if line.is_empty() {
+                continue;
             }
+            let change = self.parse(line).map_err(at(number))?;
+            if let Change::Set(_, Value::Binary(bytes)) = &change {
+                binaries += bytes.len();
+            }
+            if binaries > MAX_BINARIES {
+                let text =
+                    format!("the bin values together exceed the limit of {MAX_BINARIES} bytes");
+                return Err(at(number)(Failure::usage(text).advise("split the file")));
+            }
+            changes.push((number, change));
         }
         check_types(client, &changes).await?;
         for (index, (number, change)) in changes.into_iter().enumerate() {
@@ -76,14 +91,15 @@ impl Load {
             let (next, _) = if rest.starts_with(b"#") { ("", rest) } else { word(rest)? };
             if !next.is_empty() && parse_type(next).is_err() {
                 return Err(Failure::usage(format!(
-                    "unexpected {next:?} after {:?}",
+                    "unexpected {} after {:?}",
+                    quoted_excerpt(next.as_bytes()),
                     name.as_str()
                 )));
             }
             return Ok(Change::Delete { name, prefix });
         }
-        let key =
-            Key::new(name).map_err(|error| Failure::usage(error).about(format!("{name:?}")))?;
+        let key = Key::new(name)
+            .map_err(|error| Failure::usage(error).about(quoted_excerpt(name.as_bytes())))?;
         let (name, value) = word(rest)?;
         let value_type = parse_type(name).map_err(Failure::usage)?;
         if value.is_empty() {
@@ -113,7 +129,12 @@ async fn check_types(client: &Client, changes: &[(usize, Change)]) -> Result<(),
                 set::check_type(key, present, value.value_type()).map_err(at(*number))?;
             }
             Change::Delete { name, prefix: true } => {
-                types.retain(|key, _| !key.starts_with(name.as_str()));
+                let following = types.range(name.as_str()..).map(|(key, _)| *key);
+                let deleted: Vec<_> =
+                    following.take_while(|key| key.starts_with(name.as_str())).collect();
+                for key in deleted {
+                    types.remove(key);
+                }
             }
             Change::Delete { name, prefix: false } => drop(types.remove(name.as_str())),
         }
@@ -131,6 +152,6 @@ fn word(line: &[u8]) -> Result<(&str, &[u8]), Failure> {
     match text.split_once(char::is_whitespace) {
         Some((word, rest)) => Ok((word, &line[text.len() - rest.trim_start().len()..])),
         None if text.len() == line.len() => Ok((text, &[])),
-        None => Err(Failure::usage(format!("{} is not UTF-8", quoted(line)))),
+        None => Err(Failure::usage(format!("{} is not UTF-8", quoted_excerpt(line)))),
     }
 }

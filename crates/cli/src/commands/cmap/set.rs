@@ -9,7 +9,7 @@ use corosync_cmap::{Client, CsError, Key, Value, ValueType};
 
 use super::format::{TYPES, parse_type, type_name};
 use super::one_of;
-use crate::util::bytes::quoted;
+use crate::util::bytes::quoted_excerpt;
 use crate::util::failure::{Exit, Failure};
 use crate::util::input;
 
@@ -103,8 +103,9 @@ pub(super) fn read(value_type: ValueType, text: &OsStr) -> Result<Value, Failure
         _ => None,
     };
     let name = type_name(value_type);
-    value
-        .ok_or_else(|| Failure::usage(format!("{} is not a valid {name}", quoted(text.as_bytes()))))
+    value.ok_or_else(|| {
+        Failure::usage(format!("{} is not a valid {name}", quoted_excerpt(text.as_bytes())))
+    })
 }
 
 /// Parses a float, rejecting one that would overflow to infinity or underflow to zero.

@@ -8,6 +8,7 @@ use tokio::net::lookup_host;
 
 use super::daemon::{Daemon, negotiate};
 use super::ids::{for_terminal, parse_address, parse_id, show_address, show_id};
+use crate::util::bytes::quoted_excerpt;
 use crate::util::failure::Failure;
 use crate::util::log;
 use crate::util::output::print;
@@ -143,9 +144,10 @@ impl PrimaryAddress {
             }
         }
         log::warn(format_args!(
-            "warning: {text:?} is neither an IP address nor a known host, so it is sent as an \
+            "warning: {} is neither an IP address nor a known host, so it is sent as an \
              external IPC address; give no port, since the daemon uses its configured HA port, \
-             or confirm with the prefix text:"
+             or confirm with the prefix text:",
+            quoted_excerpt(text.as_bytes())
         ));
         Address::from(text)
     }

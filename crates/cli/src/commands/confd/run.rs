@@ -1,9 +1,12 @@
 //! `quorate confd run -`: many commands on one connection.
 
 use std::fmt::Display;
+use std::io::{Cursor, Read, stdin};
+use std::path::Path;
 
 use clap::Parser;
 use confd_ha::{Builder, Client, ErrorKind};
+use quorate_support::input::excerpt;
 use quorate_support::text;
 use serde_json::Value;
 
@@ -41,27 +44,23 @@ struct Line {
 
 /// `skipped` is the number of lines that were read from standard input before.
 pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(), Failure> {
-    let lines = input::text_lines(skipped, MAX_LINE);
-    // Before connecting, which evicts the daemon's controller.
-    let lines: Box<dyn Iterator<Item = _> + Send> = match input::is_regular_file() {
-        true => Box::new(checked(lines, skipped)?.into_iter().map(Ok)),
-        false => Box::new(lines),
+    let source: Box<dyn Read + Send> = match input::is_regular_file() {
+        // Before connecting, which evicts the daemon's controller.
+        true => Box::new(Cursor::new(read_checked(skipped)?)),
+        false => Box::new(stdin()),
     };
     let connected = daemon.connect(args.reconnect, Builder::connect).await;
     let client = connected.map_err(|error| Failure::from(error).with("order", "connect"))?;
     let mut all_obeyed = true;
-    let mut number = skipped;
     // No read that blocks: the client looks after its connection while it waits for the next line.
-    let mut lines = input::in_background(lines);
-    while let Some(line) = lines.recv().await.transpose().map_err(invalid)? {
-        number += 1;
-        let words = words(&line).map_err(at(number))?;
-        let Some(first) = words.first() else { continue };
-        match send(&client, &words).await {
+    let mut commands = input::in_background(commands(source, skipped));
+    while let Some((_, command)) = commands.recv().await.transpose()? {
+        match send(&client, &command).await {
             Ok(answer) => print(answer)?,
             Err(failure) => {
                 all_obeyed = false;
-                print(failure.with("order", *first).to_json())?;
+                let order = command.split_whitespace().next().map(excerpt);
+                print(failure.with("order", order).to_json())?;
             }
         }
     }
@@ -69,35 +68,32 @@ pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(
     if all_obeyed { Ok(()) } else { Err(Failure::silent(Exit::Failed)) }
 }
 
-/// Reads all lines, and fails unless each is a command, a comment or blank.
-fn checked(
-    lines: impl Iterator<Item = Result<Vec<u8>, Failure>>,
-    skipped: usize,
-) -> Result<Vec<Vec<u8>>, Failure> {
-    let mut all = Vec::new();
-    let mut size = 0;
-    for (number, line) in (skipped + 1..).zip(lines) {
-        let line = line.map_err(invalid)?;
-        size += line.len() + 1;
-        if size > MAX_FILE {
-            return Err(invalid(format!("standard input exceeds the limit of {MAX_FILE} bytes")));
-        }
-        let words = words(&line).map_err(at(number))?;
-        if !words.is_empty() {
-            parse(&words).map_err(at(number))?;
-        }
-        all.push(line);
+/// Reads all of standard input, and fails unless each line is a command, a comment or blank.
+fn read_checked(skipped: usize) -> Result<Vec<u8>, Failure> {
+    let file = input::read(Path::new("-"), MAX_FILE).map_err(invalid)?;
+    for command in commands(&file[..], skipped) {
+        let (number, command) = command?;
+        parse(&command).map_err(at(number))?;
     }
-    Ok(all)
+    Ok(file)
 }
 
-/// The words of a line; none for a comment.
-fn words(line: &[u8]) -> Result<Vec<&str>, Failure> {
-    Ok(text::command(line).map_err(invalid)?.split_whitespace().collect())
+/// Returns the lines that are neither blank nor comments, with their numbers.
+fn commands(
+    source: impl Read,
+    skipped: usize,
+) -> impl Iterator<Item = Result<(usize, String), Failure>> {
+    let lines = input::text_lines(source, skipped, MAX_LINE).map(|line| {
+        let (number, line) = line.map_err(invalid)?;
+        let command = text::command(&line).map_err(invalid).map_err(at(number))?;
+        Ok((number, command.trim().to_owned()))
+    });
+    lines.filter(|line| !line.as_ref().is_ok_and(|(_, command)| command.is_empty()))
 }
 
-fn parse(words: &[&str]) -> Result<Line, Failure> {
-    Line::try_parse_from(words).map_err(|error| invalid(in_one_line(&error)))
+fn parse(command: &str) -> Result<Line, Failure> {
+    let line = Line::try_parse_from(command.split_whitespace());
+    line.map_err(|error| invalid(excerpt(&in_one_line(&error))))
 }
 
 fn at(number: usize) -> impl Fn(Failure) -> Failure {
@@ -108,8 +104,8 @@ fn invalid(text: impl Display) -> Failure {
     failure::of(ErrorKind::InvalidInput, None, text)
 }
 
-async fn send(client: &Client, words: &[&str]) -> Result<Value, Failure> {
-    let line = parse(words)?;
+async fn send(client: &Client, command: &str) -> Result<Value, Failure> {
+    let line = parse(command)?;
     let status = line.order.send(client).await?;
     Ok(line.order.success_json(status.as_ref()))
 }

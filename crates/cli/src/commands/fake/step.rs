@@ -6,6 +6,7 @@ use quorate_fixtures::commands::fake_corosync::SCRIPT_HELP;
 use quorate_fixtures::corosync::Step;
 
 use super::client::Fake;
+use crate::util::bytes::quoted_excerpt;
 use crate::util::failure::Failure;
 use crate::util::seconds;
 
@@ -34,5 +35,6 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         Ok(_) => return args.fake.call(&format!("step {text}"), args.max_wait).map(drop),
         Err(problem) => problem,
     };
-    Err(Failure::usage(format!("{text:?}: {problem}")).advise("--help lists the steps"))
+    let failure = Failure::usage(problem).about(quoted_excerpt(text.as_bytes()));
+    Err(failure.advise("--help lists the steps"))
 }

@@ -57,6 +57,7 @@ transcripts!(
     cpg,
     encodings,
     fake_corosync,
+    limits,
     qdevice,
     status,
     usage
