@@ -7,7 +7,7 @@ use quorate_codec::cmap::conf::Conf;
 
 use super::finding::{Check, Finding};
 use crate::model::conf::crypto::{Algorithms, precautions};
-use crate::model::conf::hides_transport;
+use crate::model::conf::{hides_transport, secret};
 use crate::model::state::Running;
 use crate::util::cluster::Cluster;
 
@@ -63,7 +63,7 @@ impl<'a> Encryption<'a> {
             let cause = format!("{place} selects a cipher, but only knet encrypts");
             return (!self.is_knet).then(|| problem(cause, turn_on));
         }
-        let cause = match self.secauth.filter(|value| !means_off(value))? {
+        let cause = match secret::shown(self.secauth.filter(|value| !means_off(value))?) {
             "on" => format!("`crypto_cipher: none` overrides `secauth: on` in {place}"),
             value => format!("`secauth` is {value:?} in {place}, which corosync takes for `off`"),
         };

@@ -7,9 +7,9 @@ use corosync_cmap::Value;
 use quorate_codec::cmap::conf::{Conf, dscp, node_key, parse_ip, survives_reload};
 use votequorum::{NodeId, NodeInfoFlags};
 
-use super::device;
 use super::host::{Address, Host, Key, addresses};
 use super::table::{Apart, LINK, NODE, Takes, effect};
+use super::{device, secret};
 use crate::model::state::{Ballot, Device, Rules, Running};
 use crate::util::bytes::printable;
 use crate::util::output::join;
@@ -506,11 +506,10 @@ impl Difference {
         if new == old {
             return None;
         }
-        let [new, old] = [new, old].map(|text| match text {
-            Some(_) if key == "totem.key" => "a secret".into(),
-            Some(text) => text,
-            None => NOT_SET.into(),
-        });
+        let longest = [&new, &old].into_iter().flatten().map(String::len).max();
+        let label = secret::shown_name(key, label, longest.unwrap_or(0));
+        let [new, old] = [&new, &old]
+            .map(|text| text.as_ref().map_or(NOT_SET, |text| secret::shown_value(key, text)));
         let text = format!("{label} ({place}: {new}; running: {old})");
         Some(Self::new(key, text))
     }
@@ -591,5 +590,5 @@ fn text<'a>(node: &'a Settings, name: &str) -> Option<&'a str> {
 
 fn label(node: &Settings) -> String {
     let name = ["nodeid", "name", "ring0_addr"].into_iter().find_map(|name| text(node, name));
-    format!("node {}", name.unwrap_or("without an id"))
+    format!("node {}", name.map_or("without an id", secret::shown))
 }

@@ -13,6 +13,7 @@ use tokio::process::Command;
 
 use super::file::File;
 use super::host::DEFAULT_KEY_FILE;
+use super::secret;
 
 pub(crate) enum Outcome {
     Accepted,
@@ -63,7 +64,8 @@ pub(super) async fn run(file: &File, bytes: &[u8], conf: &Conf, timeout: Duratio
         Ok(Ok(None)) => Outcome::Accepted,
         Ok(Ok(Some(message))) => {
             let prefix = root.to_string_lossy();
-            Outcome::Rejected(if prefix == "/" { message } else { message.replace(&*prefix, "") })
+            let message = if prefix == "/" { message } else { message.replace(&*prefix, "") };
+            Outcome::Rejected(secret::cut(&message, bytes))
         }
         Ok(Err(error)) => not_run(&format!("failed: {error}")),
         Err(_) => not_run("timed out, perhaps while resolving a host name"),
@@ -122,11 +124,11 @@ async fn test(program: &Path, file: &File, copy: &[u8]) -> io::Result<Option<Str
     let [path, users, alias] =
         ["corosync.conf", "uidgid.d", "conf-test"].map(|name| directory.path().join(name));
     fs::write(&path, copy)?;
-    symlink(std::path::absolute(file.path.with_file_name("uidgid.d"))?, users)?;
+    symlink(std::path::absolute(file.path.with_file_name("uidgid.d"))?, &users)?;
     // Under its own name, it would pass for a running daemon.
     symlink(program, &alias)?;
     let mut command = Command::new(alias);
-    command.args(["-t", "-c"]).arg(path).stdin(Stdio::null()).kill_on_drop(true);
+    command.args(["-t", "-c"]).arg(&path).stdin(Stdio::null()).kill_on_drop(true);
     let output = command.output().await?;
     if output.status.success() {
         return Ok(None);
@@ -135,8 +137,11 @@ async fn test(program: &Path, file: &File, copy: &[u8]) -> io::Result<Option<Str
     // Exit status 1 is for unknown options: `-c` requires corosync 3.
     let message = complaint(&log).filter(|_| output.status.code().is_some_and(|code| code > 1));
     let message = message.ok_or_else(|| io::Error::other(output.status.to_string()))?;
-    let original = file.name.parent().unwrap_or(&file.name).to_string_lossy();
-    Ok(Some(message.replace(&*directory.path().to_string_lossy(), &original)))
+    let rename = |message: &str, copy: &Path, original: &Path| {
+        message.replace(&*copy.to_string_lossy(), &original.to_string_lossy())
+    };
+    let message = rename(message, &path, &file.name);
+    Ok(Some(rename(&message, &users, &file.name.with_file_name("uidgid.d"))))
 }
 
 /// The last message before the notice of the exit, without its time, level and subsystem.

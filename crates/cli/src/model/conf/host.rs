@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::file::{self, File};
-use super::{device, users};
+use super::{device, secret, users};
 
 /// The directory is an option of corosync's build, so this is only a guess.
 pub(super) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
@@ -128,6 +128,7 @@ impl Host {
         let (node, link, name) = addresses(conf)
             .find(|(.., text)| self.resolve(text, ip_version) == Address::Unresolvable)?;
         let line = conf.line(&node.key(&format!("ring{link}_addr")))?;
+        let name = secret::shown(name);
         Some(format!("line {line}: the host name {name:?} does not resolve to an address"))
     }
 
@@ -203,6 +204,7 @@ fn key(file: &File, conf: &Conf) -> Key {
     let name = given.unwrap_or(DEFAULT_KEY_FILE);
     let started = file.daemon.as_ref().and_then(|daemon| daemon.started());
     let Some((path, started)) = file.locate(name).zip(started) else { return Key::Unseen };
+    let name = secret::shown(name);
     match fs::metadata(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound && given.is_some() => {
             Key::Invalid(format!("the key file {name:?} does not exist"))

@@ -6,8 +6,8 @@ use quorate_codec::cmap::Value;
 use quorate_codec::cmap::conf::{Conf, Node, parse_ip};
 use votequorum::NodeId;
 
-use super::device;
 use super::host::{Address, Host, addresses};
+use super::{device, secret};
 use crate::model::state::{Running, TieBreaker};
 use crate::util::bytes::printable;
 
@@ -59,11 +59,12 @@ fn invalid_tie_breaker(conf: &Conf) -> Option<String> {
     let text = String::from_utf8_lossy(bytes);
     (conf.is_on("quorum.auto_tie_breaker") && TieBreaker::is_turned_off_by(&text)).then(|| {
         format!(
-            "`auto_tie_breaker_node` in line {} is `{text}`, with which corosync turns the tie \
+            "`auto_tie_breaker_node` in line {} is `{}`, with which corosync turns the tie \
              breaker off. If the cluster needs none, as with `two_node` or an odd sum of votes without \
              `last_man_standing`, remove that line and `auto_tie_breaker`. Otherwise write only \
              `lowest`, `highest` or node ids",
-            setting.line
+            setting.line,
+            secret::shown(&text)
         )
     })
 }

@@ -8,6 +8,7 @@ mod file;
 mod host;
 mod links;
 mod mistakes;
+pub(crate) mod secret;
 mod table;
 mod timers;
 mod users;
@@ -232,7 +233,8 @@ impl Checked {
         let mut names = host::addresses(conf).map(|(.., name)| name);
         if let Some(name) = names.find(|name| self.host.resolve(name, "") == Address::Unknown) {
             doubts.push(format!(
-                "the addresses of host names such as {name:?}: they were not resolved"
+                "the addresses of host names such as {:?}: they were not resolved",
+                secret::shown(name)
             ));
         }
         doubts

@@ -186,7 +186,7 @@ fn doctor_says_how_to_apply_each_difference() {
         ),
         ("nodeid: 11", "nodeid: 13", ["node 11 (missing from the file)", "a reload expels"]),
         ("    secauth: on\n", "", ["totem.secauth (file: not set; running: on)", "a reload"]),
-        ("secauth: on", &with_key, ["totem.key (line 6: a secret;", "a reload"]),
+        ("secauth: on", &with_key, ["totem.key (line 6: [not shown];", "a reload"]),
         ("nodeid: 12", "nodeid: 11", ["would not start", "line 29: Nodeid 11 appears twice"]),
         (
             "_votequorum",

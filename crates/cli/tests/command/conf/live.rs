@@ -76,6 +76,18 @@ fn doctor_compares_the_file_with_a_running_daemon() {
 }
 
 #[test]
+fn error_of_corosyncs_parser_names_the_file_that_was_given() {
+    skip_unless!(available(&["corosync"]));
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("corosync.conf.new");
+    fs::write(&path, sample("two-nodes") + "uidgid {\nuid: no-such-user\n}\n").unwrap();
+    let dry_run = output(&node, &format!("reload --dry-run --config {}", path.display()));
+    let expected = format!("parser error: {}:", path.display());
+    assert!(String::from_utf8_lossy(&dry_run.stdout).contains(&expected), "{dry_run:?}");
+}
+
+#[test]
 fn doctor_checks_the_file_without_a_daemon() {
     skip_unless!(available(&["corosync"]));
     let namespace = Namespace::new();

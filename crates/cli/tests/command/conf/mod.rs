@@ -7,6 +7,7 @@ mod live;
 mod pair;
 mod precautions;
 mod reader;
+mod secrets;
 mod values;
 mod verdicts;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::keys::c_literal;
-use super::{Conf, Error, MAX_LINKS, Node, dscp, node_key, quoted};
+use super::{Conf, Error, MAX_LINKS, MIN_KEY_LEN, Node, dscp, node_key, quoted};
 
 /// The shortest timeout of totem, in milliseconds.
 const MIN_TIMEOUT: u32 = 30;
@@ -14,9 +14,6 @@ const MIN_HOLD: u32 = 14;
 
 /// `PROCESSOR_COUNT_MAX`.
 const MAX_NODES: usize = 384;
-
-/// `KNET_MIN_KEY_LEN`, less the NUL that ends a string in cmap.
-const MIN_KEY_LEN: usize = 127;
 
 /// `LOGSYS_MAX_SUBSYS_NAMELEN`, less the NUL.
 const MAX_SUBSYSTEM_LEN: usize = 63;
@@ -166,7 +163,7 @@ impl Conf {
         }
         self.check_one_of("logging.timestamp", &["on", "off", "hires"])?;
         self.check_logger("logging")?;
-        for (key, _) in self.settings() {
+        for (key, setting) in self.settings() {
             let Some(section) = key.as_str().strip_suffix(".subsys") else { continue };
             let name = section.strip_prefix("logging.logger_subsys.").unwrap_or_default();
             // corosync skips a name that it cannot split off the key.
@@ -174,8 +171,8 @@ impl Conf {
                 continue;
             }
             if name.len() > MAX_SUBSYSTEM_LEN {
-                let rule = format!("is longer than {MAX_SUBSYSTEM_LEN} bytes");
-                return self.refuse(key.as_str(), &rule);
+                let reason = format!("subsys is longer than {MAX_SUBSYSTEM_LEN} bytes");
+                return Err(Error::new(setting.line, reason));
             }
             self.check_logger(section)?;
         }

@@ -129,7 +129,7 @@ impl Keys {
 
     /// Ends the section that began in `line`.
     pub(super) fn close(&mut self, path: &[u8], line: usize) -> Result<(), Error> {
-        let missing = |name| Error::new(line, format!("section {} has no {name}", quoted(path)));
+        let missing = |name| Error::new(line, format!("the section has no {name}"));
         let (prefix, is_logging) = match &*latin1(path) {
             NODE => {
                 self.node += 1;
@@ -195,9 +195,11 @@ impl Keys {
 
     fn set(&mut self, key: &str, setting: Setting) -> Result<(), Error> {
         let key = Key::new(key).map_err(|_| {
-            let bytes: Vec<_> = key.chars().filter_map(|byte| u8::try_from(byte).ok()).collect();
+            let blank = key.chars().find(|byte| !byte.is_ascii_graphic());
+            let hint = blank.map(|byte| format!(", not the byte {:#04x}", u32::from(byte)));
             let rule = "it takes 3 to 255 of A-Z a-z 0-9 . _ - / :";
-            Error::new(setting.line, format!("{} is not a valid key: {rule}", quoted(&bytes)))
+            let reason = format!("the name is not a valid key: {rule}{}", hint.unwrap_or_default());
+            Error::new(setting.line, reason)
         })?;
         self.conf.settings.insert(key, setting);
         Ok(())

@@ -27,6 +27,9 @@ pub const MAX_LEN: usize = 1 << 20;
 /// The number of links that a node can have.
 pub const MAX_LINKS: u8 = 8;
 
+/// The length of the shortest `totem.key`: `KNET_MIN_KEY_LEN`, less the NUL that ends a string in cmap.
+pub const MIN_KEY_LEN: usize = 127;
+
 /// The settings of a `corosync.conf`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Conf {
@@ -73,7 +76,7 @@ pub struct Node<'a> {
 pub struct Error {
     /// The offending line, unless the cause is the file as a whole.
     pub line: Option<usize>,
-    /// The cause. Text from the file is escaped.
+    /// The cause. It quotes no text that is not understood, which could be a mistyped `totem.key`.
     pub reason: String,
 }
 
@@ -290,10 +293,10 @@ impl Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Quotes the start of some text of the file, so that invisible bytes show.
-fn quoted(bytes: &[u8]) -> String {
-    match bytes.split_at_checked(60) {
-        Some((start, [_, ..])) => format!("\"{}\"..", start.escape_ascii()),
-        _ => format!("\"{}\"", bytes.escape_ascii()),
+/// Quotes the value of a known setting, so that invisible bytes show. A long one may hold the key.
+fn quoted(value: &[u8]) -> String {
+    match value.len() < MIN_KEY_LEN {
+        true => format!("\"{}\"", value.escape_ascii()),
+        false => format!("a text of {} bytes", value.len()),
     }
 }

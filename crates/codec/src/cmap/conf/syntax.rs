@@ -1,7 +1,7 @@
 //! Lines and sections.
 
 use super::keys::Keys;
-use super::{Conf, Error, quoted};
+use super::{Conf, Error};
 
 /// The longest line, without its LF: corosync reads into 512 bytes.
 const MAX_LINE: usize = 510;
@@ -43,9 +43,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Conf, Error> {
         }
     }
     match open.pop() {
-        Some((line, _)) => {
-            Err(Error::new(line, format!("missing closing brace of section {}", quoted(&path))))
-        }
+        Some((line, _)) => Err(Error::new(line, "missing closing brace of this section")),
         None => Ok(keys.finish()),
     }
 }
@@ -84,14 +82,14 @@ fn classify(line: &[u8]) -> Result<Line<'_>, String> {
         return match (trim_name(name), trim(rest)) {
             ([], _) => Err("the section has no name; put it on the line of its `{`".into()),
             (name, []) => Ok(Line::Open(name)),
-            (_, rest) => Err(format!("{} follows `{{`; put it on its own line", quoted(rest))),
+            _ => Err("text follows `{`; put it on its own line".into()),
         };
     }
     match split(line, b':') {
         Some((name, value)) => Ok(Line::Item(trim_name(name), trim(value))),
         None if line == b"}" => Ok(Line::Close),
         None if line.contains(&b'}') => Err("`}` must be on its own line".into()),
-        None => Err(format!("expected `key: value`, `section {{` or `}}`, found {}", quoted(line))),
+        None => Err("expected `key: value`, `section {` or `}`".into()),
     }
 }
 
