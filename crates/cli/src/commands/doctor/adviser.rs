@@ -120,8 +120,8 @@ impl Adviser<'_> {
         let consequences = predict(self.running, self.change(action));
         let later = self.later_loss_text(action, &consequences);
         match (consequences.loss_text(), later) {
-            // Stopping the absent nodes does not prevent the later loss.
-            (Some(loss), Some(later)) if consequences.may_block_qnetd() => {
+            // Keeping the device's vote does not prevent the later loss.
+            (Some(loss), Some(later)) if consequences.may_lose_device_vote() => {
                 Some(format!("{loss}. Also, {later}"))
             }
             (loss, later) => loss.or(later),

@@ -102,6 +102,17 @@ fn rival_condition(quorum: &Quorum, rules: &Rules) -> Option<&'static str> {
     if partition.has_device_vote && rules.lets_be_quorate(&outside, true) {
         return Some("if the quorum device also votes for them");
     }
+    if rules.may_win_tie(&outside) {
+        return Some(
+            "if earlier partitions have made one of them the winner of `auto_tie_breaker`",
+        );
+    }
+    // Only a tie breaker takes the last step, from two nodes to one.
+    let fewest = if rules.tie_breaker.is_some() { 1 } else { 2 };
+    let may_lower_votes = quorum.local.flags.contains(NodeInfoFlags::LAST_MAN_STANDING);
+    if may_lower_votes && !partition.dropped_nodes_wait && outside.len() >= fewest {
+        return Some("if `last_man_standing` has lowered their expected votes");
+    }
     let cast = u64::from(counted_device_votes(&quorum.local));
     let own = rules.votes_of(&quorum.members) + cast;
     let all = rules.node_votes() + partition.device_votes;
@@ -254,8 +265,7 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
             remove(),
         ),
         (false, 2) if quorum.local.qdevice_votes == 0 => {
-            let outcome = describe_survivor(map, config, quorum);
-            let outcome = outcome.as_deref().unwrap_or("neither stays quorate alone");
+            let outcome = describe_survivors(map, config, quorum)?;
             let remedy = match has(NodeInfoFlags::AUTO_TIE_BREAKER) {
                 true => {
                     "to survive the loss of either, replace `auto_tie_breaker` with a quorum device"
@@ -273,26 +283,36 @@ pub(super) fn two_nodes(quorum: &Quorum, adviser: Adviser<'_>) -> Option<Finding
 }
 
 /// Says which of two nodes keeps quorum without the other, by votes or by `auto_tie_breaker`.
-fn describe_survivor(map: &Map, config: &Config, quorum: &Quorum) -> Option<String> {
-    let only = |id| format!("only {} stays quorate alone", config.name(id));
-    let (info, nodes) = (&quorum.local, &config.nodes);
-    let votes = |id| quorum.node(id).map(|node| node.votes).or(nodes.get(id)?.votes).or(Some(1));
-    let mut ids = nodes.iter().map(|node| node.id);
-    let (low, high) = (ids.next()?, ids.next()?);
-    if let Some(id) = [low, high].into_iter().find(|id| votes(*id) >= Some(info.quorum)) {
-        return Some(only(id));
+///
+/// Returns `None` if this node expects fewer votes than both have. The other may then expect more.
+fn describe_survivors(map: &Map, config: &Config, quorum: &Quorum) -> Option<String> {
+    let info = &quorum.local;
+    let votes = |id| {
+        let configured = config.nodes.get(id).and_then(|node| node.votes);
+        quorum.node(id).map(|node| node.votes).or(configured).unwrap_or(1)
+    };
+    let ids = || config.nodes.iter().map(|node| node.id);
+    if ids().map(|id| u64::from(votes(id))).sum::<u64>() > info.expected_votes.into() {
+        return None;
     }
-    let winner = Rules::running(map, config, Some(quorum)).tie_winner()?;
-    let is_tie = votes(winner) == Some(info.expected_votes / 2);
+    let winner = Rules::running(map, config, Some(quorum)).tie_winner();
+    let has_half = |id| votes(id) == info.expected_votes / 2;
+    let survivors =
+        ids().filter(|id| votes(*id) >= info.quorum || (winner == Some(*id) && has_half(*id)));
+    let outcome = match Vec::from_iter(survivors)[..] {
+        [] => "neither stays quorate alone".to_owned(),
+        [id] => format!("only {} stays quorate alone", config.name(id)),
+        _ => "each stays quorate alone (split brain)".to_owned(),
+    };
     // corosync shows that it uses a list of ids, but not which. A reload changes only the setting.
     let uses_ids = map.number("runtime.votequorum.atb_type") == Some(3);
-    let condition = match uses_ids && map.was_reloaded() {
+    let condition = match uses_ids && map.was_reloaded() && ids().any(has_half) {
         true => {
             ", but only if the id in `auto_tie_breaker_node` has not changed since corosync started"
         }
         false => "",
     };
-    is_tie.then(|| only(winner) + condition)
+    Some(outcome + condition)
 }
 
 /// Options that corosync has turned off, and said so only in its log.

@@ -68,12 +68,10 @@ pub(crate) fn needs_single_votes(map: &Map) -> bool {
     algorithm(|key| map.text(key)) == Some("ffsplit")
 }
 
-/// Whether the running corosync-qdevice uses ffsplit: by the settings `in_use`, or else by cmap.
-pub(crate) fn uses_ffsplit(map: &Map, in_use: Option<&Settings>) -> bool {
-    match in_use {
-        Some(settings) => settings.contains(&(ALGORITHM, "ffsplit".into())),
-        None => needs_single_votes(map),
-    }
+/// The algorithm of the running corosync-qdevice: by the settings `in_use`, or else by cmap.
+pub(crate) fn running_algorithm<'a>(map: &'a Map, in_use: Option<&'a Settings>) -> Option<&'a str> {
+    let reported = in_use.into_iter().flatten().find(|(key, _)| *key == ALGORITHM);
+    reported.map(|(_, name)| name.as_str()).or_else(|| algorithm(|key| map.text(key)))
 }
 
 /// The algorithm in a file or in cmap; `None` unless these settings are for corosync-qdevice.

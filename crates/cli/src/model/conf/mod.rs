@@ -17,7 +17,7 @@ use std::io;
 
 use quorate_codec::cmap::conf::Conf;
 
-pub(crate) use self::device::{needs_single_votes, uses_ffsplit};
+pub(crate) use self::device::{needs_single_votes, running_algorithm};
 pub(crate) use self::diff::Difference;
 pub(crate) use self::dry_run::{Outcome, program};
 pub(crate) use self::file::File;

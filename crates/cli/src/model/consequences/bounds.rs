@@ -100,6 +100,16 @@ impl<'a> Bounds<'a> {
         Tally { has_device_vote: false, ..self.most }.raised()
     }
 
+    /// Whether the members have too few votes of their own before the change.
+    pub(super) fn needs_device_before(&self) -> bool {
+        self.before.votes.values().sum::<u64>() < self.before.quorum
+    }
+
+    /// Whether the members may have too few votes of their own after the change.
+    pub(super) fn needs_device_after(&self) -> bool {
+        self.fewest.nodes < self.final_quorum()
+    }
+
     /// Whether the other members have enough votes of their own while `nodes` are down.
     pub(super) fn can_spare(&self, nodes: &[NodeId]) -> bool {
         let lost: u64 = nodes.iter().filter_map(|node| self.before.votes.get(node)).sum();
@@ -162,16 +172,19 @@ impl<'a> Bounds<'a> {
         self.before.is_quorate && self.fewest.present() >= self.highest_quorum()
     }
 
-    /// The quorum holds at the end. Only other expected votes are sure to lower it, and
-    /// `wait_for_all` would remember a moment without it.
+    /// The quorum holds at the end. `wait_for_all` would remember a moment without it.
     fn reaches_quorum(&self) -> bool {
         let may_wait =
             self.has(NodeInfoFlags::WAIT_FOR_ALL) || (self.new.two_node && !self.needs_one_vote());
-        let needed = match self.most.expected == u64::from(self.quorum.local.expected_votes) {
+        !may_wait && self.fewest.present() >= self.final_quorum()
+    }
+
+    /// The highest quorum at the end. Only other expected votes are sure to lower it.
+    fn final_quorum(&self) -> u64 {
+        match self.most.expected == u64::from(self.quorum.local.expected_votes) {
             true => self.highest_quorum(),
             false => self.quorum_for(self.most.expected),
-        };
-        !may_wait && self.fewest.present() >= needed
+        }
     }
 
     /// The members that remain miss even the lowest quorum.

@@ -3,7 +3,8 @@
 //! [`predict`] is the only place that decides this. `doctor`, `reload` and `votes` present its answer.
 //!
 //! It starts from the state that one node can read, and bounds the votes of its partition. What depends
-//! on a node outside the partition, a tie breaker, tracked votes or an expelled node is unknown.
+//! on a node outside the partition, a tie breaker, tracked votes or an expelled node is unknown. So is a
+//! quorum that needs the device's vote, if the change can disturb that vote.
 //!
 //! `predict` does not use the fake's engine, so tests can compare the two.
 
@@ -22,8 +23,8 @@ use self::device::DeviceExit;
 pub(crate) use self::refusal::Refusal;
 use self::refusal::is_refused_by_all;
 pub(crate) use self::report::{Report, Verdict, leaves_version};
-use crate::model::conf::{Checked, Difference, uses_ffsplit};
-use crate::model::state::{Partition, Quorum, Rules, Running, Split, Tally};
+use crate::model::conf::{Checked, Difference};
+use crate::model::state::{Device, Partition, Quorum, Rules, Running, Split, Tally};
 
 /// A proposed change.
 #[derive(Clone, Copy)]
@@ -66,6 +67,8 @@ impl Edit {
 }
 
 /// The consequences of a change. `None` means unknown, unless a field says otherwise.
+///
+/// They include those of a reload that is refused, which can still cost the quorum.
 #[derive(Debug, Default)]
 pub(crate) struct Consequences {
     pub(crate) refusal: Refusal,
@@ -100,8 +103,8 @@ pub(crate) struct Consequences {
     needs_same_file: bool,
     /// Whether this partition gains quorum only if the one absent node joins, which leaves no rival.
     needs_absent_node: bool,
-    /// The names of the absent nodes, if one that still runs would cost the quorum by blocking qnetd.
-    may_block_qnetd: Option<String>,
+    /// How a reload can disturb the vote of the quorum device; empty unless the quorum needs that vote.
+    device_risks: Vec<String>,
     /// `None` unless the change makes corosync-qdevice exit.
     device_exit: Option<DeviceExit>,
     /// When the quorum may be lost during the change; `None` if it is not.
@@ -309,14 +312,18 @@ impl Consequences {
                 && !new.has_device;
             self.is_quorate = None;
         }
-        self.allow_for_refusal(running, quorum, change);
-        // Even a refused reload deletes nodes from cmap, where corosync-qdevice reads them.
-        if self.may_lose_ffsplit_vote(running, change, &bounds, old, new) {
-            self.may_block_qnetd = Some(running.names(&self.absent()));
-            self.is_quorate = None;
+        let is_refused = matches!(self.refusal, Refusal::Certain(_))
+            && change.file().is_none_or(|file| is_refused_by_all(running, file));
+        self.allow_for_refusal(running, quorum, change, is_refused);
+        if let Change::Reload(file, _) = change {
+            let absent = self.absent();
+            let reload = device::Reload { running, quorum, file, old, new, absent, is_refused };
+            self.disturb_device(&reload, &bounds);
         }
         if matches!(self.refusal, Refusal::Certain(_)) {
             self.split = bounds.before.split(old, old);
+        }
+        if is_refused {
             self.device_exit = None;
             return;
         }
@@ -369,44 +376,37 @@ impl Consequences {
         !self.added.is_empty() || may_change_key || has_other_device || restarts
     }
 
-    /// Whether an absent node can keep qnetd from casting a vote that this partition needs.
-    ///
-    /// With ffsplit, qnetd decides anew on a new node list, but only once all its clients have that list.
-    fn may_lose_ffsplit_vote(
-        &self,
+    /// Keeps only what holds whichever members refuse the change.
+    fn allow_for_refusal(
+        &mut self,
         running: Running<'_>,
+        quorum: &Quorum,
         change: Change<'_>,
-        bounds: &Bounds<'_>,
-        old: &Rules,
-        new: &Rules,
-    ) -> bool {
-        let Change::Reload(Some(file), _) = change else { return false };
-        let may_stay_quorate = self.was_quorate == Some(true) && self.is_quorate != Some(false);
-        let own_votes = bounds.without_device_vote();
-        let needs_device = new.has_device && !own_votes.reaches(own_votes.quorum());
-        may_stay_quorate
-            && needs_device
-            && uses_ffsplit(running.map, file.host.device.as_ref())
-            && old.votes.keys().ne(new.votes.keys())
-            && !self.absent().is_empty()
+        is_refused_by_all: bool,
+    ) {
+        let expected = u64::from(quorum.local.expected_votes);
+        if is_refused_by_all {
+            self.is_quorate = self.was_quorate;
+            self.expected_votes = Some(expected);
+        } else if !matches!(self.refusal, Refusal::No) {
+            let keeps_key = !change.file().is_some_and(|file| file.may_change_crypto(running));
+            self.is_quorate =
+                self.is_quorate.filter(|after| keeps_key && Some(*after) == self.was_quorate);
+            self.expected_votes = self.expected_votes.filter(|after| *after == expected);
+        }
     }
 
-    /// Keeps only what holds whichever members refuse the change.
-    fn allow_for_refusal(&mut self, running: Running<'_>, quorum: &Quorum, change: Change<'_>) {
-        let expected = u64::from(quorum.local.expected_votes);
-        let file = change.file();
-        match self.refusal {
-            Refusal::No => {}
-            Refusal::Certain(_) if file.is_none_or(|file| is_refused_by_all(running, file)) => {
-                self.is_quorate = self.was_quorate;
-                self.expected_votes = Some(expected);
-            }
-            Refusal::Certain(_) | Refusal::Possible(_) => {
-                let keeps_key = !file.is_some_and(|file| file.may_change_crypto(running));
-                self.is_quorate =
-                    self.is_quorate.filter(|after| keeps_key && Some(*after) == self.was_quorate);
-                self.expected_votes = self.expected_votes.filter(|after| *after == expected);
-            }
+    /// Leaves the quorum unknown if it needs the vote of the device, and the reload can disturb that.
+    fn disturb_device(&mut self, reload: &device::Reload<'_>, bounds: &Bounds<'_>) {
+        self.device_exit = reload.exit();
+        let is_voting =
+            reload.quorum.members().any(|node| Device::of(node.flags) == Device::Voting);
+        let may_be_refused = !matches!(self.refusal, Refusal::No);
+        let is_needed = (may_be_refused && bounds.needs_device_before())
+            || (!reload.is_refused && bounds.needs_device_after());
+        if is_voting && is_needed && self.is_quorate != Some(false) {
+            self.device_risks = reload.risks();
+            self.is_quorate = self.is_quorate.filter(|_| self.device_risks.is_empty());
         }
     }
 

@@ -1,5 +1,6 @@
 //! Puts the consequences of a change into words, and judges a reload.
 
+use super::device::SINGLE_VOTES;
 use super::{Consequences, DeviceExit, Outdated, Refusal};
 use crate::model::conf::{Checked, Difference, Outcome, PROXMOX_FILE, Proxmox, Takes};
 use crate::model::state::{ForeignVotes, Running, Split};
@@ -89,7 +90,6 @@ impl Consequences {
 
     /// Describes how the change makes corosync-qdevice exit, and how to undo it.
     pub(crate) fn device_exit_text(&self) -> Option<String> {
-        const RULE: &str = "ffsplit needs one vote for the device, and one for each node";
         const RELOAD: &str = "run `quorate reload`, and then start corosync-qdevice wherever it \
             does not run. A reload keeps the votes of a node that is down: start that node first, or \
             restart corosync on every member";
@@ -100,30 +100,32 @@ impl Consequences {
         };
         Some(match self.device_exit? {
             DeviceExit::Now => format!(
-                "corosync-qdevice exits on every member: {RULE}. This partition {state} quorate \
-                 without it. To restore the configured votes, {RELOAD}"
+                "corosync-qdevice exits on every member: {SINGLE_VOTES}. This partition {state} \
+                 quorate without it. To restore the configured votes, {RELOAD}"
             ),
             DeviceExit::Later => format!(
                 "corosync-qdevice can exit when it next starts, or when the expected votes or the \
-                 node list change, which can cost the quorum: {RULE}. To prevent that, set the votes \
-                 back to 1. If corosync refuses, {RELOAD}"
+                 node list change, which can cost the quorum: {SINGLE_VOTES}. To prevent that, \
+                 set the votes back to 1. If corosync refuses, {RELOAD}"
+            ),
+            DeviceExit::InReload => format!(
+                "corosync-qdevice can exit during the reload: {SINGLE_VOTES}, even for one that is \
+                 down. First set the votes that `quorate status` shows back to 1"
             ),
         })
     }
 
     /// Describes how the change can cost this partition its quorum.
     pub(crate) fn loss_text(&self) -> Option<String> {
-        if let Some(absent) = &self.may_block_qnetd {
-            let when = self.interruption.map(|when| format!(" {when}")).unwrap_or_default();
-            return Some(format!(
-                "this partition may lose its quorum{when}. It loses it if corosync-qdevice still runs \
-                 on {absent} with another node list, and reaches qnetd: with ffsplit, qnetd gives no \
-                 vote while the lists differ. First stop corosync and corosync-qdevice on {absent}"
-            ));
-        }
         let loss = match (self.was_quorate, self.is_quorate, self.interruption) {
             (None, ..) => "the effect on the quorum is unknown, because it is not decided".into(),
             (Some(false), ..) | (_, Some(true), None) => return None,
+            _ if self.may_lose_device_vote() => {
+                return Some(format!(
+                    "this partition may lose its quorum: it needs the vote of the quorum device, and {}",
+                    self.device_risks.join(". Also, ")
+                ));
+            }
             (_, Some(false), _) if self.added.is_empty() => {
                 "this partition loses its quorum".into()
             }
@@ -147,9 +149,9 @@ impl Consequences {
         ))
     }
 
-    /// Whether [`loss_text`](Self::loss_text) blames absent nodes that still reach qnetd.
-    pub(crate) fn may_block_qnetd(&self) -> bool {
-        self.may_block_qnetd.is_some()
+    /// Whether the quorum needs the vote of the device, and the change can disturb that vote.
+    pub(crate) fn may_lose_device_vote(&self) -> bool {
+        !self.device_risks.is_empty()
     }
 
     /// Describes how the change can leave two partitions quorate.
@@ -202,8 +204,11 @@ impl Consequences {
         }
         match &self.if_accepted {
             Some(accepted) => {
-                let harms = accepted.harms(running, file).into_iter();
-                warnings.extend(harms.map(|harm| format!("if it were accepted: {harm}")));
+                let costs = self.was_quorate.map(|_| self.costs(running)).unwrap_or_default();
+                let mut harms = accepted.harms(running, file);
+                harms.retain(|harm| !costs.contains(harm));
+                warnings.extend(costs.iter().map(|cost| format!("despite the refusal, {cost}")));
+                warnings.extend(harms.iter().map(|harm| format!("if it were accepted: {harm}")));
             }
             None if refusal.is_none() => warnings.extend(self.harms(running, file)),
             None => {}
@@ -218,6 +223,7 @@ impl Consequences {
         if running.quorum.is_some() {
             harms.extend(self.costs(running));
         }
+        harms.extend(self.device_exit_text());
         if self.needs_same_file {
             harms.push("this node may lose its quorum unless every member has this file".into());
         }
@@ -298,6 +304,9 @@ impl Consequences {
         }
         if running.quorum.is_none() {
             unknown.push("the quorum: votequorum does not answer".into());
+        } else if self.may_lose_device_vote() {
+            unknown
+                .push("the quorum: it depends on whether the quorum device goes on voting".into());
         } else if self.was_quorate.is_some() && self.is_quorate.is_none() {
             let text = "the quorum: it can depend on timing, on other nodes, or on state that \
                 corosync hides, such as tracked votes or a tie breaker";

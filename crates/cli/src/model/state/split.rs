@@ -1,5 +1,6 @@
 //! Whether two partitions can be quorate at once.
 
+use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet};
 
 use corosync_cmap::Node;
@@ -206,6 +207,21 @@ impl Rules {
         }
     }
 
+    /// Whether `nodes`, or some of them, can win a tie after some history of partitions.
+    ///
+    /// Each daemon takes the lowest or highest id from the last majority that it was in, and any node of
+    /// a list wins if it has not seen those before it.
+    pub(crate) fn may_win_tie(&self, nodes: &[NodeId]) -> bool {
+        let half = self.expected_votes() / 2;
+        let can_win = |node: &NodeId| match &self.tie_breaker {
+            None => false,
+            Some(TieBreaker::Lowest) => sum(self.votes.range(node..)) > half,
+            Some(TieBreaker::Highest) => sum(self.votes.range(..=node)) > half,
+            Some(TieBreaker::List(listed)) => listed.contains(node),
+        };
+        self.votes_of(nodes) >= half && nodes.iter().any(can_win)
+    }
+
     /// Whether a daemon can win a tie right after its start. It learns the lowest and the highest id
     /// only from a majority.
     pub(crate) fn breaks_ties_at_start(&self) -> bool {
@@ -281,6 +297,10 @@ impl TieBreaker {
     pub(crate) fn is_turned_off_by(setting: &str) -> bool {
         matches!(Self::parse(Some(setting)), Self::List(ids) if ids.is_empty())
     }
+}
+
+fn sum(votes: Range<'_, NodeId, u64>) -> u64 {
+    votes.map(|(_, votes)| votes).sum()
 }
 
 /// Reads decimal numbers as corosync does with `strtol`, up to a zero or any other text.

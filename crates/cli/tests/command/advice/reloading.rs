@@ -1,4 +1,4 @@
-//! What `reload` says while a node is cut off from the members, but not from qnetd.
+//! What `reload` says of a quorum that needs the vote of the device.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -9,6 +9,7 @@ use quorate_tests::process::{json_lines, stderr, stdout};
 use serde_json::{Value, json};
 
 use super::cases::fake_after;
+use super::maintenance::edit;
 use super::rig::{Rig, device, has_daemons};
 use super::votes::assert_says;
 use crate::doctor::Report;
@@ -132,6 +133,123 @@ fn refused_node_list_costs_the_ffsplit_vote_too() {
 
     assert!(report["verdict"] == "refused" && report["quorate_after"].is_null(), "{report}");
     assert_says(stderr(&refused), &["rejected its corosync.conf", CONDITION]);
+}
+
+/// The file would let the two members do without the device, but corosync keeps expecting four votes.
+#[test]
+#[ignore = "slow"]
+fn refused_reload_costs_a_quorum_that_the_file_would_keep() {
+    skip_unless!(has_daemons());
+    let rig = with_last_node_cut_off(3, Some("ffsplit"));
+    remove(&rig, 3);
+    [1, 2].into_iter().for_each(|id| rig.node(id).edit_config("totem {", "totem {\njoin: 1"));
+    let report = dry_run(&rig);
+    rig.node(1).tool("corosync-cfgtool", &["-R"]);
+    rig.wait_for_votes(&[1, 2], 2, "no");
+
+    assert!(report["verdict"] == "refused" && report["quorate_after"].is_null(), "{report}");
+    let warning = "despite the refusal, this partition may lose its quorum";
+    assert_says(&report["warnings"].to_string(), &[warning, "still runs on n3"]);
+}
+
+/// Starts one node of a pair, which is quorate by the vote of its device.
+fn survivor(algorithm: &str) -> Rig {
+    let mut rig = Rig::new(2, &device(algorithm, "votes: 1\ntimeout: 4000"));
+    rig.start_qnetd();
+    rig.start(&[1]);
+    rig.start_devices(&[1]);
+    rig.wait_for_votes(&[1], 2, "yes");
+    rig
+}
+
+/// corosync-qdevice goes on voting every two seconds.
+#[test]
+#[ignore = "slow"]
+fn shorter_device_timeout_interrupts_the_quorum() {
+    skip_unless!(has_daemons());
+    let rig = survivor("ffsplit");
+    rig.node(1).edit_config("timeout: 4000", "timeout: 500");
+    let before = dry_run(&rig);
+    rig.node(1).tool("corosync-cfgtool", &["-R"]);
+    rig.wait_for_votes(&[1], 1, "no");
+    rig.wait_for_votes(&[1], 2, "yes");
+
+    assert!(before["verdict"] == "risky" && before["quorate_after"].is_null(), "{before}");
+    assert_says(&before["warnings"].to_string(), &["may lose its quorum", "quorum.device.timeout"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn reload_that_ends_the_device_is_not_said_to_keep_the_quorum() {
+    skip_unless!(has_daemons());
+    let third_node = "nodelist {\nnode {\nnodeid: 3\nring0_addr: 10.9.8.3\nquorum_votes: 0\n}";
+    for (algorithm, from, to) in [
+        ("lms", "device {", "device {\nheuristics {\ninterval: 1\n}"),
+        ("ffsplit", "votes: 1\ntimeout", "votes: 2\ntimeout"),
+        ("2nodelms", "nodelist {", third_node),
+    ] {
+        let rig = survivor(algorithm);
+        rig.node(1).edit_config(from, to);
+        let report = dry_run(&rig);
+        rig.node(1).tool("corosync-cfgtool", &["-R"]);
+        rig.node(1).wait_until(&format!("{to} costs the quorum"), || {
+            rig.status(1)["quorum_state"] == "no"
+        });
+        assert!(report["quorate_after"].is_null(), "{to}: {report}");
+    }
+}
+
+#[test]
+fn device_setting_leaves_the_quorum_unknown_only_if_it_can_disturb_a_needed_vote() {
+    for (lines, can_disturb) in [
+        ("timeout: 3000", true),
+        ("sync_timeout: 3000", true),
+        ("heuristics {\nmode: on\nexec_check: /bin/false\n}", true),
+        ("heuristics {\ntimeout: 1\n}", true),
+        ("future_option: 1", true),
+        ("votes: 2", true),
+        ("net {\nport: 5404\n}", false),
+        ("}\n}\nlogging {\ndebug: on\n}\nquorum {\ndevice {", false),
+    ] {
+        for (step, is_needed) in [("stop 2", true), ("reload 1", lines == "votes: 2")] {
+            let operator = fake_after(&format!("nodes 1 2 device=1 qnetd=1; start 1 2; {step}"));
+            edit(&operator, "    net {", &format!("{lines}\nnet {{"));
+            let report = operator.dry_run(1);
+            let is_unknown = can_disturb && is_needed;
+            let expected = (!is_unknown).then_some(true);
+            assert_eq!(report["quorate_after"].as_bool(), expected, "{step}: {report}");
+            let warns = report["warnings"].to_string().contains("may lose its quorum");
+            assert_eq!(warns, is_unknown, "{step}: {report}");
+        }
+    }
+}
+
+#[test]
+fn votes_that_end_an_ffsplit_device_are_a_risk_even_if_the_quorum_holds() {
+    let history = "nodes 1 2 3 4 device=1 qnetd=1; start 1 2 3 4; votes 1 4 0; stop 4";
+    let report = fake_after(history).dry_run(1);
+    assert_eq!(report["quorate_after"], true, "{report}");
+    assert_says(&report["warnings"].to_string(), &["corosync-qdevice can exit during the reload"]);
+}
+
+#[test]
+fn refusal_keeps_the_quorum_only_if_it_deletes_nothing_that_a_needed_device_reads() {
+    for (file, mistake, is_quorate) in [
+        ("1 2 device=1 qnetd=1", "join: 1", None),
+        ("1 2", "join: 1", None),
+        ("1 2 3 device=1 qnetd=1", "join: 1", Some(true)),
+        ("1 2 device=1 qnetd=1", "join", Some(true)),
+    ] {
+        let operator = fake_after(&format!(
+            "nodes 1 2 3 device=1 qnetd=1; start 1 2 3; stop 3; write 1: nodes {file}"
+        ));
+        edit(&operator, "totem {", &format!("totem {{\n{mistake}"));
+        let report = operator.dry_run(1);
+        assert_eq!(report["verdict"], "refused", "{report}");
+        assert_eq!(report["quorate_after"].as_bool(), is_quorate, "{file}: {report}");
+        let warns = report["warnings"].to_string().contains("despite the refusal");
+        assert_eq!(warns, is_quorate.is_none(), "{file}: {report}");
+    }
 }
 
 #[test]

@@ -58,6 +58,44 @@ fn survivor_by_id_is_conditional_after_a_reload() {
 }
 
 #[test]
+fn lone_node_with_lowered_votes_does_not_name_the_other_as_the_survivor() {
+    let history = "nodes 1 2 last_man_standing wait_for_all=1 auto_tie_breaker=highest; start 1 2";
+    on_both(history, |operator| {
+        assert!(operator.doctor(2).says("two_nodes", "only n2 stays quorate alone"));
+        operator.run(&Step::Stop(1));
+        operator.run(&Step::SetExpected { at: 2, votes: 1 });
+        let view = &operator.views().0[&2];
+        assert!(view.is_quorate && view.expected_votes == 1, "{view:?}");
+        let report = operator.doctor(2);
+        assert!(!report.says("two_nodes", "only n1"), "{report:?}");
+    });
+}
+
+#[test]
+fn tie_breaker_for_the_node_with_fewer_votes_leaves_two_survivors() {
+    on_both("nodes 1=2 2 auto_tie_breaker=highest wait_for_all=1; start 1 2", |operator| {
+        let report = operator.doctor(1);
+        operator.run(&Step::Partition(vec![vec![1], vec![2]]));
+        assert_eq!(operator.views().quorate_sides(), 2);
+        assert!(report.says("two_nodes", "each stays quorate alone"), "{report:?}");
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn winner_of_a_tie_that_was_cut_off_earlier_has_a_rival() {
+    let history = "nodes 1 2 3 4 auto_tie_breaker=lowest; start 1 2 3 4; partition 1 / 2,3,4; \
+        partition 1,4 / 2,3";
+    on_both(history, |operator| {
+        assert_eq!(operator.views().quorate_sides(), 2);
+        for report in [1, 2].map(|node| operator.doctor(node)) {
+            assert!(!report.with_verdict("ok").contains(&"quorum"), "{report:?}");
+            assert!(report.says("quorum", "may be quorate too"), "{report:?}");
+        }
+    });
+}
+
+#[test]
 fn tie_breaker_that_odd_votes_suspend_is_removed_by_a_rolling_restart() {
     for (nodes, steps, plan) in [
         ("1 2", "start 1 2", &["reload", "restart"][..]),

@@ -229,7 +229,6 @@ fn corosync_refuses_only_some_changes_that_cost_the_quorum() {
     });
 }
 
-/// The manual lists this as a limit of the prediction, and says what to do first.
 #[test]
 #[ignore = "slow"]
 fn reload_ends_an_ffsplit_device_unless_the_votes_of_an_absent_node_are_set_back() {
@@ -240,8 +239,13 @@ fn reload_ends_an_ffsplit_device_unless_the_votes_of_an_absent_node_are_set_back
     rig.crash(2);
     rig.node(1).wait_until("node 2 has left", || rig.status(1)["members"] == json!([1]));
     rig.wait_for_votes(&[1], 2, "yes");
+    let dry_run = |rig: &Rig| {
+        json_lines(&shell(rig.node(1), "quorate reload --dry-run --json --timeout 1min")).remove(0)
+    };
+    let without_votes = dry_run(&rig);
 
     rig.warnings(1, "votes set n2 1");
+    assert_eq!(dry_run(&rig)["quorate_after"], true);
     rig.warnings(1, "reload");
     // This returns only after the ring has delivered what the reload has sent.
     rig.warnings(1, "votes set-expected 3");
@@ -250,11 +254,14 @@ fn reload_ends_an_ffsplit_device_unless_the_votes_of_an_absent_node_are_set_back
 
     rig.warnings(1, "votes set n2 2");
     assert_eq!(rig.count_running_devices(), 1);
-    let dry_run = shell(rig.node(1), "quorate reload --dry-run --json");
-    assert_eq!(json_lines(&dry_run)[0]["quorate_after"], true, "{dry_run:?}");
-    rig.warnings(1, "reload");
+    let with_two_votes = dry_run(&rig);
+    rig.node(1).tool("corosync-cfgtool", &["-R"]);
     wait_until("the device has exited", || rig.count_running_devices() == 0);
     rig.wait_for_votes(&[1], 1, "no");
+    for report in [without_votes, with_two_votes] {
+        assert!(report["verdict"] == "risky" && report["quorate_after"].is_null(), "{report}");
+        assert_says(&report["warnings"].to_string(), &["may lose its quorum", "back to 1"]);
+    }
 }
 
 /// The change waits for the next ring. Until then, corosync shows the new votes with the old quorum.

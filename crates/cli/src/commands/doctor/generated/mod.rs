@@ -33,6 +33,60 @@ fn at_most_one_partition_has_an_ok_quorum() {
     });
 }
 
+/// Votes and files that an operator changes elsewhere cannot be seen, so these histories have none.
+#[test]
+fn faults_leave_no_rival_beside_an_ok_quorum() {
+    let is_change = |step: &&Step| {
+        matches!(step, Step::Write(..) | Step::SetExpected { .. } | Step::SetVotes { .. })
+    };
+    let seeds = Seeds::histories(repetitions(300)).require(["two quorate sides"]);
+    check(seeds, Mix::Live, |history, tally| {
+        let mut simulation = replay(history, 0);
+        for step in history.steps.iter().filter(|step| !is_change(step)) {
+            run(&mut simulation, step);
+            if quorate_sides(&simulation) > 1 {
+                tally.reach(["two quorate sides"]);
+                for node in running(simulation.cluster()) {
+                    assert!(!has_ok_quorum(&simulation, node), "on node {node} after `{step}`");
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn quorum_is_ok_only_if_no_option_lets_the_missing_nodes_be_quorate() {
+    for (node, is_split, text) in [
+        (1, false, "nodes 1 2 auto_tie_breaker=lowest; start 1 2; partition 1 / 2"),
+        (1, false, "nodes 1 2 3 4 auto_tie_breaker=1; start 1 2 3 4; partition 1,4 / 2,3"),
+        (1, false, "nodes 1 2 3 4 auto_tie_breaker=lowest; start 1 2 3 4; partition 1,2 / 3,4"),
+        (1, false, "nodes 1 2 3 auto_tie_breaker=lowest wait_for_all=1; start 1 2 3; stop 3"),
+        (1, false, "nodes 1 2 3 last_man_standing; start 1 2 3; stop 3"),
+        (
+            4,
+            true,
+            "nodes 1 2 3 4 auto_tie_breaker=highest; start 1 2 3 4; partition 4 / 1,2,3; \
+             partition 1,4 / 2,3",
+        ),
+        (
+            3,
+            true,
+            "nodes 1 2 3 auto_tie_breaker=lowest wait_for_all=1; start 1 2 3; partition 1,2 / 3; \
+             partition 1 / 2,3",
+        ),
+        (
+            4,
+            true,
+            "nodes 1 2 3 4 5 last_man_standing; start 1 2 3 4 5; partition 1,2,3 / 4,5; \
+             partition 1,2 / 3 / 4,5; stop 3; partition 1,2 / 3,4,5; start 3",
+        ),
+    ] {
+        let simulation = after(text);
+        assert_eq!(quorate_sides(&simulation), 1 + usize::from(is_split), "{text}");
+        assert_eq!(has_ok_quorum(&simulation, node), !is_split, "{text}");
+    }
+}
+
 #[test]
 fn nodes_with_different_lists_that_never_met_both_have_an_ok_quorum() {
     let simulation = after("nodes 1 2 3; write 3: nodes 3; start 1 2 3");
