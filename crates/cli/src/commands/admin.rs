@@ -1,6 +1,5 @@
 //! `quorate reopen-logs`, `kill` and `shutdown`.
 
-use std::io::{IsTerminal, stdin};
 use std::time::Duration;
 
 use corosync_cfg::{Admin, CsError, Error, ShutdownKind};
@@ -8,7 +7,7 @@ use corosync_cmap::Value;
 
 use crate::model::state::Config;
 use crate::util::cluster::{Cluster, Target};
-use crate::util::consent;
+use crate::util::consent::Consent;
 use crate::util::failure::{Exit, Failure};
 use crate::util::node::NodeArg;
 use crate::util::output::done;
@@ -18,6 +17,8 @@ pub(crate) enum Command {
     /// Makes the local corosync reopen its log files, after log rotation.
     ReopenLogs(Target),
     /// Makes corosync on a node exit immediately.
+    ///
+    /// Always asks for confirmation.
     Kill {
         /// Its id, name or address.
         node: NodeArg,
@@ -30,6 +31,8 @@ pub(crate) enum Command {
         target: Target,
     },
     /// Shuts down the local corosync cleanly, unless a client such as Pacemaker vetoes it.
+    ///
+    /// Always asks for confirmation.
     Shutdown {
         /// Overrides vetoes.
         #[arg(long)]
@@ -39,13 +42,6 @@ pub(crate) enum Command {
         #[command(flatten)]
         target: Target,
     },
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct Consent {
-    /// Does not ask for confirmation. Required unless standard input is a terminal.
-    #[arg(long, short)]
-    yes: bool,
 }
 
 pub(crate) async fn run(command: &Command, json: bool) -> Result<(), Failure> {
@@ -98,16 +94,4 @@ async fn shut_down(cluster: &Cluster, mut admin: Admin, force: bool) -> Result<(
         }
         _ => error.into(),
     })
-}
-
-impl Consent {
-    fn ask(&self, action: &str) -> Result<(), Failure> {
-        if self.yes {
-            return Ok(());
-        }
-        if !stdin().is_terminal() {
-            return Err(Failure::usage(format!("use --yes to {action}")));
-        }
-        consent::ask(action)
-    }
 }

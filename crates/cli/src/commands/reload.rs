@@ -1,6 +1,7 @@
 //! `quorate reload`, and its dry run.
 
-use std::io::{ErrorKind, IsTerminal, stdout};
+use std::io::{self, ErrorKind, IsTerminal, stdout};
+use std::mem::take;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,15 +12,16 @@ use crate::model::conf::{Checked, File, Takes};
 use crate::model::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
 use crate::model::state::{Config, Observed, Running, Split};
 use crate::util::cluster::{Cluster, Target};
+use crate::util::consent::{Consent, unpredictable, warn};
 use crate::util::failure::{Exit, Failure};
 use crate::util::output::{done, join, print, wrap};
 use crate::util::{explain, log};
 
 /// Makes every member reload its own corosync.conf.
 ///
-/// Fails if the local node rejects its file or reports that it could not apply it. Warns if the reload
-/// costs the quorum, expels a member, can split the cluster or needs a restart, but does not ask: use
-/// --dry-run first. Run `quorate doctor` afterwards to compare the members' versions.
+/// Asks for confirmation if the reload can cost the quorum or a member, or split the cluster, or if this
+/// user cannot read the file. Fails if the local node rejects its file or reports that it could not apply
+/// it. Run `quorate doctor` afterwards to compare the members' versions.
 ///
 /// Reload from one node only: simultaneous reloads can crash corosync while any program lists cmap.
 ///
@@ -35,6 +37,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FILE", requires = "dry_run")]
     config: Option<PathBuf>,
     #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -43,16 +47,20 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     if args.dry_run {
         return Box::pin(dry_run(&cluster, args.config.as_deref(), json)).await;
     }
-    Box::pin(reload(&cluster)).await?;
+    Box::pin(reload(&cluster, &args.consent)).await?;
     done(json)
 }
 
-async fn reload(cluster: &Cluster) -> Result<(), Failure> {
+async fn reload(cluster: &Cluster, consent: &Consent) -> Result<(), Failure> {
     let admin = Admin::connect(cluster.cfg()).await?;
     // Afterwards, cmap has some values that the daemon does not use.
-    let warnings = Box::pin(warnings_before(cluster)).await.unwrap_or_else(|error| {
-        vec![format!("the consequences are unknown: {}", explain::text(&error))]
-    });
+    let forecast = Box::pin(Forecast::read(cluster, consent.patience(cluster))).await;
+    let Forecast { mut warnings, needs_consent } =
+        forecast.unwrap_or_else(|error| Forecast::unknown(&explain::text(&error)));
+    if needs_consent {
+        warn(&take(&mut warnings));
+        consent.ask("reload corosync.conf")?;
+    }
     let reloaded = admin.reload_config().await;
     if let Some(error) = reloaded.as_ref().err().filter(|error| error.status().is_some()) {
         let mut failure = Failure::from(error.clone());
@@ -63,9 +71,7 @@ async fn reload(cluster: &Cluster) -> Result<(), Failure> {
         return Err(warnings.iter().fold(failure, Failure::advise));
     }
     // A reload that was not answered may still happen.
-    for warning in &warnings {
-        log::warn(format_args!("warning: {warning}"));
-    }
+    warn(&warnings);
     reloaded?;
     match Config::fetch(cluster).await.map(|config| config.reload_error) {
         Ok(None) => {}
@@ -81,28 +87,66 @@ async fn reload(cluster: &Cluster) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What to warn of, as far as this user can tell without delaying the reload.
-async fn warnings_before(cluster: &Cluster) -> Result<Vec<String>, Error> {
-    let mut observed = Observed::read(cluster, Duration::ZERO).await?;
-    // Its file has other rules.
-    if observed.config.nodes.may_be_corosync_2() {
-        return Ok(Vec::new());
+/// What this user can tell about a reload, without the delay of `corosync -t`.
+struct Forecast {
+    warnings: Vec<String>,
+    needs_consent: bool,
+}
+
+impl Forecast {
+    async fn read(cluster: &Cluster, patience: Duration) -> Result<Self, Error> {
+        let mut observed = Observed::read(cluster, patience).await?;
+        // Its file has other rules.
+        if observed.config.nodes.may_be_corosync_2() {
+            return Ok(Self::unknown("this may be corosync 2, or its first ring has not formed"));
+        }
+        let mut file = match File::of_daemon(cluster).map(|file| (file.read(), file)) {
+            Some((Ok(bytes), file)) => Checked::inspected(cluster, &file, &bytes).await,
+            Some((Err(error), file)) => match missing(&file, &error) {
+                Ok(file) => file,
+                Err(why) => return Ok(Self::unknown(&why)),
+            },
+            None if cluster.is_fake() => return Ok(Self::of_fake(cluster, observed).await),
+            None => {
+                return Ok(Self::unknown("corosync's process is not visible, nor is its file"));
+            }
+        };
+        let consequences = predict_reload(cluster, &mut observed, &mut file).await;
+        Ok(Self::new(Running::from(&observed), Some(&file), &consequences))
     }
-    let read = |file: File| Some((file.read().ok()?, file));
-    let Some((bytes, file)) = File::of_daemon(cluster).and_then(read) else {
+
+    /// A fake does not tell where its file is, and has no cluster to lose.
+    async fn of_fake(cluster: &Cluster, mut observed: Observed) -> Self {
         observed.restore_nodes(cluster, None).await;
         let running = Running::from(&observed);
         // Even an unchanged file undoes changes of votes.
-        let warnings = predict(running, Change::Reload(None, &Edit::None)).warnings(running, None);
+        let consequences = predict(running, Change::Reload(None, &Edit::None));
+        let Self { warnings, needs_consent } = Self::new(running, None, &consequences);
         let assume = |warning| format!("if corosync.conf is unchanged, {warning}");
-        return Ok(warnings.into_iter().map(assume).collect());
-    };
-    let mut file = Checked::inspected(cluster, &file, &bytes).await;
-    let consequences = predict_reload(cluster, &mut observed, &mut file).await;
-    let running = Running::from(&observed);
-    let mut warnings = consequences.warnings(running, Some(&file));
-    warnings.extend(file.doubts(running).iter().map(|doubt| format!("unknown: {doubt}")));
-    Ok(warnings)
+        Self { warnings: warnings.into_iter().map(assume).collect(), needs_consent }
+    }
+
+    fn new(running: Running<'_>, file: Option<&Checked>, consequences: &Consequences) -> Self {
+        let change = Change::Reload(file, &Edit::None);
+        let risks = consequences.risks(running, change);
+        let mut warnings = consequences.warnings(running, file);
+        // A cost that is no risk is one that this reload cannot bring about.
+        for cost in consequences.costs(running).iter().filter(|cost| !risks.contains(cost)) {
+            warnings.retain(|warning| warning != cost);
+        }
+        for risk in risks {
+            if !warnings.iter().any(|warning| warning.ends_with(&risk)) {
+                warnings.push(risk);
+            }
+        }
+        let doubts = file.iter().flat_map(|file| file.doubts(running));
+        warnings.extend(doubts.map(|doubt| format!("unknown: {doubt}")));
+        Self { warnings, needs_consent: consequences.needs_consent(running, change) }
+    }
+
+    fn unknown(why: &str) -> Self {
+        Self { warnings: vec![unpredictable(why)], needs_consent: true }
+    }
 }
 
 async fn predict_reload(
@@ -149,10 +193,15 @@ async fn read(cluster: &Cluster, given: Option<&Path>) -> Result<Checked, Failur
     match file.read() {
         Ok(bytes) => Ok(Checked::tested(cluster, &file, &bytes).await),
         Err(error) if given.is_some() => Err(Failure::usage(error).about(file.name.display())),
-        Err(error) if error.kind() == ErrorKind::NotFound && file.is_seen_as_by_daemon() => {
-            Ok(Checked::unreadable(&file, &error))
-        }
-        Err(error) => Err(fail(format!("{}: {error}", file.name.display()))),
+        Err(error) => missing(&file, &error).map_err(fail),
+    }
+}
+
+/// Returns a file that corosync does not find either, or else why only this process cannot read it.
+fn missing(file: &File, error: &io::Error) -> Result<Checked, String> {
+    match error.kind() == ErrorKind::NotFound && file.is_seen_as_by_daemon() {
+        true => Ok(Checked::unreadable(file, error)),
+        false => Err(format!("{}: {error}", file.name.display())),
     }
 }
 

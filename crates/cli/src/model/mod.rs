@@ -2,4 +2,6 @@
 
 pub(crate) mod conf;
 pub(crate) mod consequences;
+pub(crate) mod device_vote;
 pub(crate) mod state;
+pub(crate) mod writes;

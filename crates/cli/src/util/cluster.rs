@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use qbipc::engine::{Builder, Client};
 use qbipc::{ConnectOptions, SocketNamespace};
-use quorate_codec::qb::names::is_corosync;
+use quorate_codec::qb::names::{is_corosync, sibling_name};
 use quorate_codec::qb::service::Service;
 use votequorum::{Monitor, MonitorBuilder};
 
@@ -48,6 +48,7 @@ pub(crate) struct Cluster {
     pub(crate) timeout: Duration,
     options: ConnectOptions,
     may_be_fake: bool,
+    is_fake: bool,
     shm_root: Option<PathBuf>,
     pub(crate) embedded: Option<Arc<Embedded>>,
 }
@@ -67,6 +68,11 @@ impl Target {
         let embedded = self.embedded.then(|| Embedded::start(has_device)).transpose()?;
         let service = embedded.as_ref().map_or(&*self.service, Embedded::service);
         let may_be_fake = !is_corosync(service) || self.socket_dir.is_some();
+        let is_fake = !is_corosync(service)
+            || self
+                .socket_dir
+                .iter()
+                .any(|directory| directory.join(control_socket(service)).exists());
         let timeout = self.timeout.unwrap_or(Duration::from_secs(5));
         let mut options = ConnectOptions::new(service).timeout(timeout);
         if let Some(directory) = &self.socket_dir {
@@ -82,7 +88,7 @@ impl Target {
         }
         let shm_root = self.shm_root.clone();
         let embedded = embedded.map(Arc::new);
-        Ok(Cluster { timeout, options, may_be_fake, shm_root, embedded })
+        Ok(Cluster { timeout, options, may_be_fake, is_fake, shm_root, embedded })
     }
 }
 
@@ -90,6 +96,11 @@ impl Cluster {
     /// Whether it can only be a corosync: a fake has another name, or another place.
     pub(crate) fn is_corosync(&self) -> bool {
         !self.may_be_fake
+    }
+
+    /// Whether it cannot be a corosync: it has another name, or a fake's control socket beside it.
+    pub(crate) fn is_fake(&self) -> bool {
+        self.is_fake
     }
 
     /// Where corosync's shared memory is mounted.
@@ -145,4 +156,9 @@ impl Cluster {
     ) -> Builder<S, T> {
         builder.connect_options(self.options.clone()).call_timeout(self.timeout)
     }
+}
+
+/// Returns the file name of the control socket of the fake that has this `--service`.
+pub(crate) fn control_socket(service: &str) -> String {
+    sibling_name(service, "ctl")
 }

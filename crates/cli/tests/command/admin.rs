@@ -58,7 +58,7 @@ fn commands_follow_renamed_removed_and_added_nodes() {
     notify.skip_to("members n1 n2");
 
     let warns = |warning| {
-        let reload = output(node, "reload --timeout 1min");
+        let reload = output(node, "reload --yes --timeout 1min");
         assert!(reload.status.success() && stderr(&reload).contains(warning), "{reload:?}");
     };
     // Node 1 loses its name, and node 16 replaces node 2.

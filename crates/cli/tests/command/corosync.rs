@@ -85,7 +85,7 @@ fn status_matches_quorumtool_in_every_device_state() {
         "poll Example no",
         "update Example Another",
         "poll Another yes",
-        "unregister Another",
+        "unregister Another --yes",
     ] {
         assert_eq!(json(&node, &format!("qdevice {words}")), json!({ "ok": true }), "{words}");
         // The change takes effect after a token rotation, even on a single node.

@@ -1,4 +1,4 @@
-//! The command warns before it can stop a cluster or split it, and `doctor` reports the latter.
+//! The command asks before it can stop a cluster or split it, and `doctor` reports the latter.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use quorate_tests::process::{Running, stderr};
 
 use crate::doctor::Report;
 use crate::exporter_process::Exporter;
+use crate::fake_exec::corosync_conf;
 use crate::support::{RunCommand, service, start_fake, start_fake_with};
 
 /// Runs the command on a terminal of 80 columns. Returns its exit status and what the terminal shows.
@@ -46,13 +47,41 @@ fn joining_a_cluster_group_on_a_terminal_needs_confirmation() {
 }
 
 #[test]
+fn terminal_shows_the_reason_before_the_question_and_only_yes_changes_anything() {
+    skip_unless!(has_programs(&["script"]));
+    let service = service("harm-questions");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, corosync_conf(3)).unwrap();
+    let fake = start_fake_with(&service, Config::from_file(file.path()).unwrap());
+    fake.partition(&[vec![1], vec![2, 3]]).unwrap();
+    wait_until("the node is alone", || fake.output("status --check").status.code() == Some(4));
+    let is_quorate = || fake.output("status --check --timeout 1min").status.success();
+    for (words, reason) in [
+        ("votes set-expected 1", "split brain"),
+        ("reload", "loses its quorum"),
+        ("votes set-expected 1", "split brain"),
+        ("cmap set quorum.note u8 1", "loses its quorum"),
+    ] {
+        let was_quorate = is_quorate();
+        let line = format!("{words} --timeout 1min --service {service}");
+        let (exit, shown) = on_terminal(&line, "n\n");
+        assert_eq!((exit, is_quorate()), (Some(1), was_quorate), "{words}: {shown}");
+
+        let (exit, shown) = on_terminal(&line, "y\n");
+        let (before, after) = shown.split_once("Really ").expect(&shown);
+        assert!(exit == Some(0) && before.contains(reason) && !after.contains(reason), "{shown}");
+        wait_until(words, || is_quorate() != was_quorate);
+    }
+}
+
+#[test]
 fn forcing_quorum_on_a_minority_warns_of_split_brain() {
     for (name, words) in [("expected", "votes set-expected 1"), ("votes", "votes set n1 3")] {
         let service = service(&format!("harm-{name}"));
         let fake = start_fake(&service);
         assert_eq!(stderr(&fake.output("votes set-expected 3")), "");
         fake.partition(&[vec![1], vec![2, 3]]).unwrap();
-        let forced = fake.output(words);
+        let forced = fake.output(&format!("{words} --yes"));
         assert!(forced.status.success() && stderr(&forced).contains("split brain"), "{forced:?}");
         wait_until(words, || Report::of_fake(&service).has_problem("quorum", "may be quorate too"));
         assert_eq!(fake.output("doctor --nagios").status.code(), Some(2));
@@ -68,7 +97,7 @@ fn forcing_quorum_on_a_minority_warns_of_split_brain() {
             });
             assert!(Report::of_fake(&service).has_problem("expected_votes", "has 3 votes"));
             for words in ["votes set n1 1", "votes set-expected 3"] {
-                wait_until(words, || fake.output(words).status.success());
+                wait_until(words, || fake.output(&format!("{words} --yes")).status.success());
             }
         }
         wait_until("nothing is wrong", || Report::of_fake(&service).exit == Some(0));

@@ -244,7 +244,7 @@ fn device_and_corosync_follow_a_reloaded_timeout() {
         stdout(&dry_run).contains("corosync-qdevice reads quorum.device.timeout"),
         "{dry_run:?}"
     );
-    assert!(run("reload").status.success());
+    assert!(run("reload --yes").status.success());
     // At the previous pace, neither wait would end in time.
     wait_until("the device votes more often", || checks() > 50);
     device.signal(Signal::KILL);

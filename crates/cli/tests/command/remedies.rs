@@ -67,7 +67,7 @@ fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
     assert!(String::from_utf8_lossy(&there.stdout).contains("corosync runs"), "{there:?}");
     let force = || {
         wait_for_finding(node, "quorum", "not quorate: 1 of 2 votes is present, 2 are needed");
-        assert!(stderr(&shell(node, "quorate votes set-expected 1")).contains("split brain"));
+        assert!(stderr(&shell(node, "quorate votes set-expected 1 --yes")).contains("split brain"));
         wait_for_finding(node, "expected_votes", "two partitions can both")
     };
     follow(node, &force(), "expected_votes", "quorate reload");
@@ -112,7 +112,7 @@ fn remedies_fix_a_partition_a_forced_quorum_and_a_pause() {
     {
         let with = format!("quorum {{\n{line}");
         nodes.iter().for_each(|node| node.edit_config("quorum {", &with));
-        assert!(shell(node, "quorate reload").status.success());
+        assert!(shell(node, "quorate reload --yes").status.success());
         let report = wait_for_finding(node, "expected_votes", words);
         edit(line, "");
         follow(node, &report, "expected_votes", "quorate reload");

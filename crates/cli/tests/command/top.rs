@@ -206,7 +206,7 @@ fn state_becomes_unknown_while_corosync_hangs() {
     tmux.shows(&["Quorate: yes"]);
     fake.partition(&[vec![1], vec![2, 3]]).unwrap();
     tmux.shows(&["Quorate: no (1 of 3", "Missing nodes (2): n2, n3"]);
-    fake.text("votes set-expected 1 --timeout 1min");
+    fake.text("votes set-expected 1 --yes --timeout 1min");
     tmux.shows(&["Quorate: yes (1 of 1", "\nExpected votes are too low"]);
     fake.merge();
     tmux.shows(&["Quorate: yes (3 of 3"]);

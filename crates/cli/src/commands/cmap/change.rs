@@ -3,7 +3,11 @@
 use clap::value_parser;
 use corosync_cmap::{Client, CsError, Key, Prefix, Value};
 
+use super::check::confirm;
 use super::format::type_name;
+use crate::model::writes::Write;
+use crate::util::cluster::Cluster;
+use crate::util::consent::Consent;
 use crate::util::failure::{Exit, Failure};
 
 /// Deletes keys.
@@ -14,6 +18,8 @@ pub(crate) struct Delete {
     /// Deletes all keys that begin with KEY.
     #[arg(long)]
     prefix: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 /// An integer, and how much to add to it or to subtract.
@@ -22,11 +28,16 @@ pub(crate) struct Step {
     key: Key,
     #[arg(default_value_t = 1, value_parser = value_parser!(i32).range(1..))]
     step: i32,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 impl Delete {
-    pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
+    pub(super) async fn run(&self, cluster: &Cluster, client: &Client) -> Result<(), Failure> {
         self.names.iter().try_for_each(|name| check_deletion(name, self.prefix))?;
+        let names = self.names.iter().map(Prefix::as_str);
+        let writes = names.map(|name| Write::Delete { name, prefix: self.prefix });
+        confirm(cluster, &self.consent, writes).await?;
         for name in &self.names {
             if delete(client, name, self.prefix).await? == 0 {
                 let which = if self.prefix { "no key begins with" } else { "there is no key" };
@@ -68,13 +79,20 @@ pub(super) async fn delete(client: &Client, name: &Prefix, prefix: bool) -> Resu
 
 impl Step {
     /// Adds the step times `sign`.
-    pub(super) async fn run(&self, client: &Client, sign: i32) -> Result<(), Failure> {
+    pub(super) async fn run(
+        &self,
+        cluster: &Cluster,
+        client: &Client,
+        sign: i32,
+    ) -> Result<(), Failure> {
         let value: Value = client.get(&self.key).await?;
         if value.as_integer().is_none() {
             let value_type = type_name(value.value_type());
             let text = format!("{} is of type {value_type}, not an integer", self.key);
             return Err(Failure::new(Exit::Failed, CsError::InvalidParam, text));
         }
-        Ok(client.adjust(&self.key, sign * self.step).await?)
+        let step = sign * self.step;
+        confirm(cluster, &self.consent, [Write::Add(self.key.as_str(), step)]).await?;
+        Ok(client.adjust(&self.key, step).await?)
     }
 }

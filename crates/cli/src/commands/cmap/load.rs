@@ -10,9 +10,13 @@ use quorate_codec::cmap::set::Set;
 use quorate_support::text;
 
 use super::change::{check_deletion, delete};
+use super::check::confirm;
 use super::format::parse_type;
 use super::set::{self, set};
+use crate::model::writes::Write;
 use crate::util::bytes::quoted_excerpt;
+use crate::util::cluster::Cluster;
+use crate::util::consent::Consent;
 use crate::util::failure::Failure;
 use crate::util::input;
 
@@ -30,6 +34,8 @@ const MAX_BINARIES: usize = 16 * 1024 * 1024;
 pub(crate) struct Load {
     /// - for standard input.
     file: PathBuf,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 const HELP: &str = "\
@@ -46,7 +52,7 @@ enum Change {
 }
 
 impl Load {
-    pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
+    pub(super) async fn run(&self, cluster: &Cluster, client: &Client) -> Result<(), Failure> {
         let content = text::decode(&input::read(&self.file, MAX_FILE)?).map_err(Failure::usage)?;
         let mut changes = Vec::new();
         let mut binaries = 0;
@@ -67,6 +73,13 @@ impl Load {
             changes.push((number, change));
         }
         check_types(client, &changes).await?;
+        let writes = changes.iter().map(|(_, change)| match change {
+            Change::Set(key, value) => Write::Set(key.as_str(), value),
+            Change::Delete { name, prefix } => {
+                Write::Delete { name: name.as_str(), prefix: *prefix }
+            }
+        });
+        confirm(cluster, &self.consent, writes).await?;
         for (index, (number, change)) in changes.into_iter().enumerate() {
             let changed = match change {
                 Change::Set(key, value) => set(client, &key, value).await,

@@ -1,6 +1,7 @@
 //! `quorate cmap`: the configuration, the state and the statistics of a node, as `corosync-cmapctl` has them.
 
 mod change;
+mod check;
 mod format;
 mod load;
 mod set;
@@ -17,6 +18,9 @@ use crate::util::output::done;
 /// Reads, changes and watches the configuration and the state of the local corosync.
 ///
 /// They belong to this node: corosync does not share them with the others.
+///
+/// After any change under `quorum.`, corosync takes the votes from cmap again, as in a reload. The command
+/// asks first if that can cost the quorum or split the cluster.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -52,11 +56,11 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         Command::Get(get) => return get.run(&cluster, json).await,
         Command::List(list) => return list.run(&cluster, json).await,
         Command::Watch(watch) => return watch.run(&cluster, json).await,
-        Command::Set(set) => set.run(&connect().await?).await?,
-        Command::Inc(step) => step.run(&connect().await?, 1).await?,
-        Command::Dec(step) => step.run(&connect().await?, -1).await?,
-        Command::Delete(delete) => delete.run(&connect().await?).await?,
-        Command::Load(load) => load.run(&connect().await?).await?,
+        Command::Set(set) => set.run(&cluster, &connect().await?).await?,
+        Command::Inc(step) => step.run(&cluster, &connect().await?, 1).await?,
+        Command::Dec(step) => step.run(&cluster, &connect().await?, -1).await?,
+        Command::Delete(delete) => delete.run(&cluster, &connect().await?).await?,
+        Command::Load(load) => load.run(&cluster, &connect().await?).await?,
         Command::Clear { what } => {
             cluster.stats().connect().await.map_err(Failure::or_embedded)?.clear(*what).await?;
         }

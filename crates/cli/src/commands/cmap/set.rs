@@ -7,9 +7,13 @@ use std::str::FromStr;
 
 use corosync_cmap::{Client, CsError, Key, Value, ValueType};
 
+use super::check::confirm;
 use super::format::{TYPES, parse_type, type_name};
 use super::one_of;
+use crate::model::writes::Write;
 use crate::util::bytes::quoted_excerpt;
+use crate::util::cluster::Cluster;
+use crate::util::consent::Consent;
 use crate::util::failure::{Exit, Failure};
 use crate::util::input;
 
@@ -30,11 +34,13 @@ pub(crate) struct Set {
     /// The value. For bin, the name of a file, or - for standard input.
     #[arg(allow_negative_numbers = true)]
     value: OsString,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 impl Set {
-    pub(super) async fn run(&self, client: &Client) -> Result<(), Failure> {
-        let Self { key, r#type, value } = self;
+    pub(super) async fn run(&self, cluster: &Cluster, client: &Client) -> Result<(), Failure> {
+        let Self { key, r#type, value, consent } = self;
         let value_type = match r#type {
             Some(value_type) => *value_type,
             // Usually an empty shell variable: `set KEY str $VALUE`.
@@ -51,7 +57,10 @@ impl Set {
                 Failure::new(Exit::Failed, CsError::NotExist, text)
             })?,
         };
-        set(client, key, read(value_type, value)?).await
+        let value = read(value_type, value)?;
+        check_type(key, present(client, key).await?, value_type)?;
+        confirm(cluster, consent, [Write::Set(key.as_str(), &value)]).await?;
+        Ok(client.set(key, value).await?)
     }
 }
 

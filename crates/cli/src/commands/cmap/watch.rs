@@ -9,7 +9,9 @@ use corosync_cmap::{
 use serde_json::{Value as Json, json};
 
 use super::format::{entries_json, short_line, short_value, value_json};
+use crate::model::writes::CANCEL_WAIT;
 use crate::util::cluster::Cluster;
+use crate::util::consent::Consent;
 use crate::util::ending::{Ending, Until};
 use crate::util::failure::Failure;
 use crate::util::output::{Timestamps, stream};
@@ -20,8 +22,8 @@ use crate::util::reconnect;
 /// With --stats, corosync polls the value of a single key. For a prefix it reports only keys that are
 /// created or deleted.
 ///
-/// End a watch of all keys or of `quorum.` before you set quorum.cancel_wait_for_all, or corosync can
-/// crash.
+/// corosync can crash if quorum.cancel_wait_for_all is set while it is watched. So a watch that covers
+/// that key, as one of all keys or of `quorum.` does, asks for confirmation.
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Watch {
@@ -41,6 +43,8 @@ pub(crate) struct Watch {
     /// Waits for a corosync that does not run yet, and connects again when it is restarted.
     #[arg(long)]
     reconnect: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 /// Documents the keys of [`event_json`]. Keys may be added, but not removed.
@@ -56,6 +60,17 @@ With `lagged` and `restored` comes `keys` too: what there is now, as `quorate cm
 
 impl Watch {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
+        if self.can_crash_corosync() {
+            if !self.reconnect {
+                // Without a daemon there is nothing to ask about.
+                reconnect::connect(cluster.cmap(), false).await?;
+            }
+            let risk = format!(
+                "corosync can crash if {CANCEL_WAIT} is set during this watch, as by `pcs quorum \
+                 unblock`; a watch of other keys is safe"
+            );
+            self.consent.ask_about(&[risk], "watch these keys")?;
+        }
         let mut ending = Ending::after(self.until.seconds)?;
         let mut changes = ending.or_fail(self.subscribe(cluster)).await?;
         let printing = async {
@@ -70,8 +85,17 @@ impl Watch {
         ending.or(printing).await.unwrap_or(Ok(()))
     }
 
+    fn is_prefix(&self) -> bool {
+        self.prefix || self.name.as_str().is_empty()
+    }
+
+    fn can_crash_corosync(&self) -> bool {
+        let name = self.name.as_str();
+        !self.stats && (name == CANCEL_WAIT || (self.is_prefix() && CANCEL_WAIT.starts_with(name)))
+    }
+
     async fn subscribe(&self, cluster: &Cluster) -> Result<Changes, Failure> {
-        let is_prefix = self.prefix || self.name.as_str().is_empty();
+        let is_prefix = self.is_prefix();
         if self.stats {
             if !is_prefix && self.name.as_str().ends_with('.') {
                 return Err(Failure::usage("no statistic ends in a dot; add --prefix"));
@@ -84,8 +108,10 @@ impl Watch {
             true => self.name.clone().into(),
             false => Watched::key(self.name.as_str()).map_err(Failure::usage)?,
         };
+        let watched =
+            if self.can_crash_corosync() { watched.allow_daemon_crash() } else { watched };
         let client = reconnect::connect(cluster.cmap(), self.reconnect).await?;
-        let watch = async || client.watch(watched.clone().allow_daemon_crash()).await;
+        let watch = async || client.watch(watched.clone()).await;
         reconnect::call(self.reconnect, watch).await.map(Changes::Icmap)
     }
 }

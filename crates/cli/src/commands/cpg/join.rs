@@ -1,13 +1,12 @@
 //! The group that `listen` and `send` join, and the harm that this can do.
 
-use std::io::{IsTerminal, stdin};
-
 use corosync_cpg::GroupName;
 
 use super::group_name;
 use crate::util::bytes::escaped;
+use crate::util::cluster::Cluster;
+use crate::util::consent::Consent;
 use crate::util::failure::Failure;
-use crate::util::{consent, log};
 
 /// Cluster software, its groups, and what another member does to it. A final `*` matches anything.
 const OWNERS: [(&str, &[&str], &str); 4] = [
@@ -41,25 +40,24 @@ pub(super) struct Join {
     /// The group to join. Joining a group of cluster software can stop the cluster.
     ///
     /// Another member of Proxmox's pve_* can block writes to /etc/pve on all nodes. In dlm:* or a group of
-    /// Pacemaker, it can block locking or get this node fenced. For such groups this command warns, and
-    /// asks for confirmation if standard input is a terminal. `cpg members` does not join.
+    /// Pacemaker, it can block locking or get this node fenced. For such groups this command asks for
+    /// confirmation. `cpg members` does not join.
     #[arg(value_parser = group_name())]
     group: GroupName,
-    /// Does not ask before joining a group of cluster software.
-    #[arg(long, short)]
-    yes: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 impl Join {
     /// The group's name, after a warning and confirmation if it belongs to cluster software.
-    pub(super) fn confirmed(&self) -> Result<&[u8], Failure> {
+    pub(super) async fn confirmed(&self, cluster: &Cluster) -> Result<&[u8], Failure> {
         let name = self.group.as_bytes();
         if let Some((owner, harm)) = owner(name) {
+            // Without a daemon there is nothing to ask about.
+            cluster.cpg().connect().await.map_err(Failure::or_embedded)?;
             let group = escaped(name);
-            log::warn(format_args!("warning: '{group}' names a group of {owner}: {harm}"));
-            if !self.yes && stdin().is_terminal() {
-                consent::ask(&format!("join '{group}'"))?;
-            }
+            let risk = format!("'{group}' names a group of {owner}: {harm}");
+            self.consent.ask_about(&[risk], &format!("join '{group}'"))?;
         }
         Ok(name)
     }

@@ -50,7 +50,7 @@ node and its process id. What other keys there are depends on the event:
 
 impl Listen {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
-        let group = self.join.confirmed()?;
+        let group = self.join.confirmed(cluster).await?;
         let mut ending = Ending::after(self.seconds)?;
         let join = async {
             let builder = cluster.cpg();

@@ -39,7 +39,7 @@ pub(crate) struct Send {
 
 impl Send {
     pub(super) async fn run(&self, cluster: &Cluster, json: bool) -> Result<(), Failure> {
-        let group = self.join.confirmed()?;
+        let group = self.join.confirmed(cluster).await?;
         let client = cluster.cpg().connect().await.map_err(Failure::or_embedded)?;
         let (member, events) = client.join(group).await?;
         let mut delivered = count(events, member.address());

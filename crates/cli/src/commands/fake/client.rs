@@ -15,8 +15,9 @@ use rustix::net::sockopt::socket_peercred;
 use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use rustix::process::geteuid;
 
-use super::control::{MAX_REQUEST, OK, PING, socket_name};
+use super::control::{MAX_REQUEST, OK, PING};
 use super::message;
+use crate::util::cluster::control_socket;
 use crate::util::failure::{Exit, Failure};
 use crate::util::seconds;
 
@@ -138,7 +139,7 @@ impl Fake {
 
     /// The timeouts are set first, because `connect` blocks while the listener's backlog is full.
     fn connect_once(&self) -> io::Result<UnixStream> {
-        let address = SocketAddrUnix::new(self.socket_dir.join(socket_name(&self.service)))?;
+        let address = SocketAddrUnix::new(self.socket_dir.join(control_socket(&self.service)))?;
         let socket =
             net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
         let stream = UnixStream::from(socket);

@@ -17,7 +17,6 @@ use futures::stream::FuturesUnordered;
 use qbipc::SocketNamespace;
 use qbipc::server::{ListenOptions, Listener, SocketSource};
 use quorate_codec::corosync::NodeId;
-use quorate_codec::qb::names::sibling_name;
 use quorate_fixtures::commands::fake_corosync::Server;
 use quorate_fixtures::commands::with_causes;
 use quorate_fixtures::corosync::Step;
@@ -29,6 +28,7 @@ use tokio::time::sleep;
 
 use super::holder::Holder;
 use super::message;
+use crate::util::cluster::control_socket;
 
 /// The reply to a request that succeeded.
 pub(super) const OK: &str = "ok";
@@ -41,11 +41,6 @@ pub(super) const MAX_REQUEST: usize = 64 * 1024;
 
 /// The delay after a failed `accept`, as when descriptors have run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
-
-/// Returns the file name of the control socket of the fake that has this `--service`.
-pub(super) fn socket_name(service: &str) -> String {
-    sibling_name(service, "ctl")
-}
 
 pub(super) struct Control<'a> {
     server: &'a Server,
@@ -67,7 +62,7 @@ impl<'a> Control<'a> {
     pub(super) fn bind(server: &'a Server) -> Result<Option<Self>, Box<dyn Error>> {
         let fake = server.fake();
         let directory @ SocketNamespace::Directory(_) = fake.namespace() else { return Ok(None) };
-        let options = ListenOptions::new(socket_name(fake.service()));
+        let options = ListenOptions::new(control_socket(fake.service()));
         let file = options.namespace(directory.clone()).listen()?;
         let listener = UnixListener::from_std(file.as_fd().try_clone_to_owned()?.into())?;
         Ok(Some(Self { server, listener, _file: file, nodes: RefCell::default() }))

@@ -19,12 +19,15 @@ use votequorum::{
 };
 
 use self::signals::until_second_signal;
+use crate::model::device_vote;
+use crate::model::state::Quorum;
 use crate::util::bytes::{printable, unescaped, unhex};
 use crate::util::cluster::{Cluster, Target};
-use crate::util::extra_info;
+use crate::util::consent::{Consent, unpredictable};
 use crate::util::failure::Failure;
 use crate::util::node::NodeArg;
 use crate::util::output::{done, print};
+use crate::util::{explain, extra_info};
 
 /// Runs a quorum device, or makes a single call as one.
 #[derive(Debug, clap::Args)]
@@ -51,8 +54,12 @@ enum Command {
         name: Name,
     },
     /// Unregisters a quorum device.
+    ///
+    /// Asks for confirmation if this node needs the device's vote for its quorum.
     Unregister {
         name: Name,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Renames a quorum device.
     Update {
@@ -106,9 +113,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             let client = connect_engine(&cluster).await?;
             until_second_signal(async { Ok(client.send_before_exit(request).await?) }).await?;
         }
-        Command::Unregister { name } => {
-            let name = name.checked()?;
-            send(&cluster, Request::QdeviceUnregister(QdeviceUnregister { name })).await?;
+        Command::Unregister { name, consent } => {
+            unregister(&cluster, name.checked()?, consent).await?;
         }
         Command::Update { old, new } => {
             let old_name = old.checked()?;
@@ -149,6 +155,22 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
         }
     }
     done(json)
+}
+
+async fn unregister(
+    cluster: &Cluster,
+    name: QdeviceName,
+    consent: &Consent,
+) -> Result<(), Failure> {
+    let client = connect_engine(cluster).await?;
+    let risk = match Box::pin(Quorum::fetch(cluster, consent.patience(cluster))).await {
+        // corosync refuses another name.
+        Ok(quorum) if quorum.local.qdevice_name.as_ref() != Some(&name) => None,
+        Ok(quorum) => device_vote::dependence(&quorum),
+        Err(error) => Some(unpredictable(&explain::text(&error))),
+    };
+    consent.ask_about(risk.as_slice(), "unregister the quorum device")?;
+    Ok(client.send(Request::QdeviceUnregister(QdeviceUnregister { name })).await?)
 }
 
 /// Sends a request directly, because [`Client`] takes only names in UTF-8.

@@ -2,18 +2,17 @@
 
 mod read_back;
 
-use std::time::Duration;
-
 use quorate_codec::qb::CsError;
 use votequorum::{Error, NodeId, TrackFlags};
 
 use crate::model::consequences::{Change, Refusal, predict};
 use crate::model::state::{Observed, Quorate, Running};
 use crate::util::cluster::{Cluster, Target};
+use crate::util::consent::{Consent, unpredictable, warn};
+use crate::util::explain;
 use crate::util::failure::Failure;
 use crate::util::node::NodeArg;
 use crate::util::output::done;
-use crate::util::{explain, log};
 
 /// "Restoring the quorum" of `docs/operations/command.md`, which only the Debian package installs.
 const PROCEDURE: &str = include_str!("procedure.txt").trim_ascii_end();
@@ -21,7 +20,8 @@ const PROCEDURE: &str = include_str!("procedure.txt").trim_ascii_end();
 /// Sets the votes of nodes, and the expected votes.
 ///
 /// Changes apply to all members, and do not change corosync.conf. A reload or a restart can undo them, but
-/// does not always. The command warns if one can split the cluster, or makes corosync-qdevice exit.
+/// does not always. The command asks for confirmation if a change can cost the quorum, split the cluster
+/// or make corosync-qdevice exit, or if it cannot tell.
 ///
 /// `quorate votes set-expected --help` has the steps to restore a lost quorum, and the way back.
 #[derive(Debug, clap::Args)]
@@ -36,49 +36,61 @@ pub(crate) struct Args {
 enum Command {
     /// Sets the expected votes: those of a complete cluster. A quorum is normally more than half of them.
     ///
-    /// With fewer than the configured votes, two partitions may be quorate at once. The command warns of
-    /// that, but does not ask. First make sure that the missing nodes are off, and stay off.
+    /// With fewer than the configured votes, two partitions may be quorate at once. The command asks
+    /// before that. First make sure that the missing nodes are off, and stay off.
     ///
-    /// It also warns if corosync keeps another value, or if this node is not quorate afterwards.
+    /// It warns if corosync keeps another value, or if this node is not quorate afterwards.
     #[command(after_long_help = PROCEDURE)]
-    SetExpected { votes: u32 },
+    SetExpected {
+        votes: u32,
+        #[command(flatten)]
+        consent: Consent,
+    },
     /// Sets the votes of a node.
     Set {
         /// Its id, name or address.
         node: NodeArg,
         votes: u32,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Sets the votes of the quorum device.
-    SetQdevice { votes: u32 },
+    SetQdevice {
+        votes: u32,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     match &args.command {
-        Command::SetExpected { votes } => set_expected(&cluster, *votes).await?,
-        Command::SetQdevice { votes } => set_votes(&cluster, NodeId::QDEVICE, *votes).await?,
-        Command::Set { node, votes } => {
-            set_votes(&cluster, voter(node, &cluster).await?, *votes).await?;
+        Command::SetExpected { votes, consent } => set_expected(&cluster, *votes, consent).await?,
+        Command::SetQdevice { votes, consent } => {
+            set_votes(&cluster, NodeId::QDEVICE, *votes, consent).await?;
+        }
+        Command::Set { node, votes, consent } => {
+            set_votes(&cluster, voter(node, &cluster).await?, *votes, consent).await?;
         }
     }
     done(json)
 }
 
-async fn set_expected(cluster: &Cluster, votes: u32) -> Result<(), Failure> {
+async fn set_expected(cluster: &Cluster, votes: u32, consent: &Consent) -> Result<(), Failure> {
     let client = cluster.votequorum().connect().await?;
-    let proposal = Proposal::new(cluster, Change::ExpectedVotes(votes)).await;
+    let proposal = Proposal::confirmed(cluster, Change::ExpectedVotes(votes), consent).await?;
     let track = client.track(TrackFlags::CHANGES_ONLY, 0).await;
     client.set_expected(votes).await.map_err(|error| proposal.fail(error))?;
 
     match read_back::quorum_after(cluster, &client, track, votes).await {
         Ok(quorum) => {
             let is_tracking = proposal.before.as_ref().is_ok_and(|before| before.map.is_tracking());
-            warn(proposal.warnings(Some(quorum.quorate == Quorate::Yes)));
-            warn(read_back::warning(&quorum, votes, is_tracking));
+            proposal.warn(Some(quorum.quorate == Quorate::Yes));
+            warn(read_back::warning(&quorum, votes, is_tracking).as_slice());
         }
         Err(why) => {
-            warn(proposal.warnings(None));
-            warn([format!(
+            proposal.warn(None);
+            warn(&[format!(
                 "whether the change has worked is unknown: {why}. Check `quorate status`"
             )]);
         }
@@ -86,22 +98,21 @@ async fn set_expected(cluster: &Cluster, votes: u32) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn set_votes(cluster: &Cluster, voter: NodeId, votes: u32) -> Result<(), Failure> {
+async fn set_votes(
+    cluster: &Cluster,
+    voter: NodeId,
+    votes: u32,
+    consent: &Consent,
+) -> Result<(), Failure> {
     let client = cluster.votequorum().connect().await?;
-    let proposal = Proposal::new(cluster, Change::Votes(voter, votes)).await;
+    let proposal = Proposal::confirmed(cluster, Change::Votes(voter, votes), consent).await?;
     let changed = match voter {
         NodeId::QDEVICE => client.set_qdevice_votes(votes).await,
         node => client.set_votes(node, votes).await,
     };
     changed.map_err(|error| proposal.fail(error))?;
-    warn(proposal.warnings(None));
+    proposal.warn(None);
     Ok(())
-}
-
-fn warn(warnings: impl IntoIterator<Item = String>) {
-    for warning in warnings {
-        log::warn(format_args!("warning: {warning}"));
-    }
 }
 
 async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
@@ -117,18 +128,32 @@ async fn voter(node: &NodeArg, cluster: &Cluster) -> Result<NodeId, Failure> {
 struct Proposal {
     change: Change<'static>,
     before: Result<Observed, Error>,
+    /// The risks that the operator has been asked about.
+    shown: Vec<String>,
 }
 
 impl Proposal {
-    async fn new(cluster: &Cluster, change: Change<'static>) -> Self {
-        Self { change, before: Box::pin(Observed::read(cluster, Duration::ZERO)).await }
+    /// Fails unless the change is harmless, or the operator consents.
+    async fn confirmed(
+        cluster: &Cluster,
+        change: Change<'static>,
+        consent: &Consent,
+    ) -> Result<Self, Failure> {
+        let before = Box::pin(Observed::read(cluster, consent.patience(cluster))).await;
+        let mut proposal = Self { change, before, shown: Vec::new() };
+        // Without a question, the warnings can wait for the result.
+        if !consent.is_given() {
+            proposal.shown = proposal.risks(None);
+            consent.ask_about(&proposal.shown, "change the votes")?;
+        }
+        Ok(proposal)
     }
 
     /// Explains a refusal, and warns of a change that may have been applied all the same.
     fn fail(&self, error: Error) -> Failure {
         // Once this node has applied it, a repetition may no longer predict the harm.
         if error.may_have_executed() {
-            warn(self.warnings(None));
+            self.warn(None);
         }
         let refusal =
             self.before.as_ref().map(|before| predict(before.into(), self.change).refusal);
@@ -140,24 +165,42 @@ impl Proposal {
         }
     }
 
-    /// Describes the harm of the change. `is_quorate` is its result, if that was read back.
-    fn warnings(&self, is_quorate: Option<bool>) -> Vec<String> {
-        let unknown = |why: &str| {
-            format!("whether two partitions can now be quorate (split brain) is unknown: {why}")
-        };
+    /// Warns of the risks that were not shown before the change.
+    fn warn(&self, is_quorate: Option<bool>) {
+        let mut risks = self.risks(is_quorate);
+        risks.retain(|risk| !self.shown.contains(risk));
+        warn(&risks);
+    }
+
+    /// Describes the risks of the change. `is_quorate` is its result, if that was read back.
+    fn risks(&self, is_quorate: Option<bool>) -> Vec<String> {
         let running = match &self.before {
             Ok(before) => Running::from(before),
-            Err(error) => return vec![unknown(&explain::text(error))],
+            Err(error) => return vec![unpredictable(&explain::text(error))],
         };
-        let mut consequences = predict(running, self.change);
+        let Some(change) = effective(running, self.change) else { return Vec::new() };
+        let mut consequences = predict(running, change);
+        if consequences.was_quorate.is_none() {
+            let unknown = unpredictable("the quorum is undecided");
+            return consequences.device_exit_text().into_iter().chain([unknown]).collect();
+        }
         if let Some(is_quorate) = is_quorate {
             consequences.correct(is_quorate);
         }
-        let costs = match consequences.refusal {
-            Refusal::Certain(_) => vec![unknown("corosync was expected to refuse this change")],
-            _ if consequences.was_quorate.is_none() => vec![unknown("the quorum is undecided")],
-            _ => consequences.costs(running),
-        };
-        consequences.device_exit_text().into_iter().chain(costs).collect()
+        consequences.risks(running, change)
+    }
+}
+
+/// What corosync makes of `change`; `None` if it does not know the node.
+fn effective(running: Running<'_>, change: Change<'static>) -> Option<Change<'static>> {
+    match (change, running.quorum) {
+        // Old versions accept fewer votes than are present, and then expect those.
+        (Change::ExpectedVotes(votes), Some(quorum)) if !running.is_recent() => {
+            Some(Change::ExpectedVotes(votes.max(quorum.local.total_votes)))
+        }
+        (Change::Votes(node, _), Some(quorum)) if node != NodeId::QDEVICE => {
+            quorum.node(node).map(|_| change)
+        }
+        _ => Some(change),
     }
 }

@@ -100,7 +100,7 @@ fn way_out(info: &NodeInfo, is_tracking: bool) -> String {
     let fewest = fewest_expected(info);
     let waits_for_device = info.flags.contains(NodeInfoFlags::WAIT_FOR_ALL) && present < fewest;
     let step = match present > fewest / 2 && !waits_for_device && !is_tracking {
-        true => format!("run `quorate votes set-expected {fewest}`"),
+        true => format!("run `quorate votes set-expected {fewest} --yes`"),
         false => FOLLOW_PROCEDURE.into(),
     };
     format!("Only if the missing nodes are off, and stay off: {step}")

@@ -12,6 +12,7 @@ mod bounds;
 mod device;
 mod refusal;
 mod report;
+mod risks;
 
 use std::collections::BTreeSet;
 
@@ -23,6 +24,7 @@ use self::device::DeviceExit;
 pub(crate) use self::refusal::Refusal;
 use self::refusal::is_refused_by_all;
 pub(crate) use self::report::{Report, Verdict, leaves_version};
+pub(crate) use self::risks::has_votequorum;
 use crate::model::conf::{Checked, Difference};
 use crate::model::state::{Device, Partition, Quorum, Rules, Running, Split, Tally};
 

@@ -109,7 +109,7 @@ fn a_reload_warns_that_it_undoes_a_forced_quorum() {
         let warning = "this partition loses its quorum: it would have 1 of 2 votes, and need 2";
         assert!(text.contains(&format!("\nwarning  {warning}\n")), "{text}");
         assert!(operator.views().0[&1].is_quorate);
-        let warning = warnings(operator, 1, "reload");
+        let warning = warnings(operator, 1, "reload --yes");
         assert!(warning.contains("this partition loses its quorum"), "{warning}");
         assert!(!operator.views().0[&1].is_quorate);
     });
@@ -167,7 +167,9 @@ fn votes_warns_only_of_a_split_that_can_occur() {
         ("nodes 1 2 3; start 1 2 3", "votes set n1 2", false),
         ("nodes 1 2 two_node; start 1 2", "votes set-expected 2", false),
     ] {
-        let warning = warnings(&fake_after(history), 1, words);
+        let operator = fake_after(history);
+        assert_eq!(operator.output(1, words).status.success(), !may_split, "{history}: {words}");
+        let warning = warnings(&operator, 1, &format!("{words} --yes"));
         assert_eq!(warning.contains("split brain"), may_split, "{history}: {words}: {warning}");
         assert_eq!(warning.is_empty(), !may_split, "{history}: {words}: {warning}");
     }

@@ -78,7 +78,7 @@ fn device_that_exits_again_starts_after_the_advised_reload() {
     rig.start_devices(&BOTH);
     wait_until("the devices have exited again", || rig.count_running_devices() == 0);
     follow(rig.node(1), &report, "quorum_device", "quorate reload --dry-run");
-    rig.warnings(1, "reload");
+    rig.warnings_as_written(1, "reload");
     rig.start_devices(&BOTH);
     rig.wait_for_votes(&BOTH, 3, "yes");
     wait_until_healthy(rig.node(1));

@@ -222,7 +222,7 @@ fn change_votes(operator: &mut Operator, step: &Step) {
         return;
     }
     let before = operator.views();
-    let output = operator.output(at, &words);
+    let output = operator.output(at, &format!("{words} --yes"));
     operator.settle();
     let after = operator.views();
     let warning = stderr(&output);
@@ -312,7 +312,7 @@ fn steps(finding: &Value, node: u32, operator: &Operator) -> Vec<Step> {
         "stop" => {}
         "set_expected" => {
             let command = finding["remedy"].as_str().unwrap().split('`').nth(1).unwrap();
-            let votes = command.rsplit(' ').next().unwrap().parse().unwrap();
+            let votes = command.split(' ').nth(3).unwrap().parse().unwrap();
             steps.push(Step::SetExpected { at: node, votes });
         }
         "restart" | "remove_wait_for_all" => {

@@ -3,6 +3,7 @@
 mod alerts;
 mod cases;
 mod causes;
+mod consent;
 mod histories;
 mod maintenance;
 mod observed;

@@ -214,7 +214,7 @@ fn a_daemon_whose_id_was_reloaded_away_is_told_to_restart() {
     skip_unless!(has_corosync());
     let node = Node::start(&Config::single(QbIpcType::Shm));
     node.edit_config("nodeid: 1", "nodeid: 11");
-    succeeds(&node, "quorate reload --timeout 1min");
+    succeeds(&node, "quorate reload --yes --timeout 1min");
     let report = Report::of_node(&node);
     assert!(
         report.has_problem("nodes", "this daemon's id, 1, is not in the node list"),

@@ -21,6 +21,7 @@ fn end_devices_and_recover(rig: &mut Rig, change: &str, remaining_votes: u32, st
     assert_says(&warning, &[EXITS, cost, WAY_BACK]);
     assert_eq!(warning.contains("loses its quorum"), state == "no", "{warning}");
 
+    // Without the additional votes, the quorum can be lost until the devices run.
     rig.warnings(1, "reload");
     rig.start_devices(&BOTH);
     rig.wait_for_votes(&BOTH, 3, "yes");
@@ -44,11 +45,11 @@ fn fewer_votes_end_an_ffsplit_device_at_the_next_change_of_expected_votes() {
         let warning = rig.warnings(1, &format!("votes {voter} 0"));
         assert_says(&warning, &["corosync-qdevice can exit", "set the votes back to 1"]);
         rig.wait_for_votes(&BOTH, 2, "yes");
-        assert_eq!(rig.warnings(1, &format!("votes {voter} 1")), "");
+        assert_eq!(rig.warnings_as_written(1, &format!("votes {voter} 1")), "");
         rig.wait_for_votes(&BOTH, 3, "yes");
     }
     for change in ["set-expected 4", "set-expected 3", "set n1 1"] {
-        assert_eq!(rig.warnings(1, &format!("votes {change}")), "");
+        assert_eq!(rig.warnings_as_written(1, &format!("votes {change}")), "");
     }
     assert_eq!(rig.count_running_devices(), 2);
 
@@ -73,7 +74,7 @@ fn way_back_covers_a_node_that_is_down() {
         let members: &[usize] = if starts_node {
             rig.start(&[2]);
             rig.wait_for_members(&BOTH);
-            rig.warnings(1, "reload");
+            rig.warnings_as_written(1, "reload");
             &BOTH
         } else {
             rig.node(1).end(Signal::TERM);
@@ -91,7 +92,7 @@ fn other_votes_get_no_warning_with_lms_or_without_a_device() {
     skip_unless!(has_daemons());
     let mut rig = Rig::pair("lms");
     for (change, total) in [("set-qdevice 2", 4), ("set n1 2", 5), ("set-expected 6", 5)] {
-        assert_eq!(rig.warnings(1, &format!("votes {change}")), "", "{change}");
+        assert_eq!(rig.warnings_as_written(1, &format!("votes {change}")), "", "{change}");
         rig.wait_for_votes(&BOTH, total, "yes");
     }
     assert_eq!(rig.count_running_devices(), 2);
@@ -100,7 +101,7 @@ fn other_votes_get_no_warning_with_lms_or_without_a_device() {
     let rig = Rig::new(2, "");
     rig.start(&BOTH);
     for change in ["set n1 2", "set n2 2", "set-expected 5", "set-qdevice 0"] {
-        assert_eq!(rig.warnings(1, &format!("votes {change}")), "", "{change}");
+        assert_eq!(rig.warnings_as_written(1, &format!("votes {change}")), "", "{change}");
     }
     rig.wait_for_votes(&BOTH, 4, "yes");
 }

@@ -61,7 +61,7 @@ fn dry_run(rig: &Rig) -> Value {
 fn reload_without_warning(rig: &Rig) {
     let report = dry_run(rig);
     assert!(report["quorate_after"] == true && report["warnings"] == json!([]), "{report}");
-    assert_eq!(rig.warnings(1, "reload"), "");
+    assert_eq!(rig.warnings_as_written(1, "reload"), "");
 }
 
 /// Asserts that node 1 has two votes for longer than a silent device would keep its own.
@@ -128,7 +128,7 @@ fn refused_node_list_costs_the_ffsplit_vote_too() {
     remove(&rig, 2);
     rig.node(1).edit_config("10.9.8.1", "10.9.8.7");
     let report = dry_run(&rig);
-    let refused = shell(rig.node(1), "quorate reload --timeout 1min");
+    let refused = shell(rig.node(1), "quorate reload --yes --timeout 1min");
     rig.wait_for_votes(&[1], 1, "no");
 
     assert!(report["verdict"] == "refused" && report["quorate_after"].is_null(), "{report}");
@@ -332,7 +332,7 @@ fn reload_waits_for_the_device_and_does_not_keep_an_older_file_out() {
         rig.node(id).edit_config("totem {", "totem {\nconfig_version: 1");
     }
     rig.start(&[1, 2]);
-    rig.warnings(1, "qdevice register D");
+    rig.warnings_as_written(1, "qdevice register D");
     vote_until(json!([1, 2]));
 
     cut_off(&rig, 2);
@@ -341,7 +341,7 @@ fn reload_waits_for_the_device_and_does_not_keep_an_older_file_out() {
         json_lines(&status)[0]["undecided_reason"] == "membership"
     });
     rig.node(1).edit_config("config_version: 1", "config_version: 2");
-    let early = run("reload --timeout 1min");
+    let early = run("reload --yes --timeout 1min");
     vote_until(json!([1]));
     assert_eq!(rig.status(1)["config_version"], 1);
     let warning = rig.warnings(1, "reload");

@@ -45,21 +45,25 @@ fn words(text: &str) -> Vec<&str> {
 
 /// Returns the arguments with which the procedure runs this subcommand.
 fn as_written(subcommand: &str) -> String {
-    let procedure = procedure();
-    let mut commands = procedure.split('`').filter_map(|code| code.strip_prefix("quorate "));
+    command_in(&procedure(), subcommand)
+}
+
+/// Returns the arguments of the first command in `text` that runs this subcommand.
+fn command_in(text: &str, subcommand: &str) -> String {
+    let mut commands = text.split('`').filter_map(|code| code.strip_prefix("quorate "));
     commands.find(|words| words.starts_with(subcommand)).expect(subcommand).into()
 }
 
 /// Takes the first step.
 fn remove_device(rig: &Rig, remaining: &[usize], section: &str) {
     edit(rig, remaining, section, REMOVED);
-    rig.warnings(1, &as_written("reload"));
+    rig.warnings_as_written(1, &as_written("reload"));
 }
 
 /// Takes the last step, and returns its warnings.
 fn expect_the_present_votes(rig: &Rig) -> String {
     let present = rig.status(1)["total_votes"].to_string();
-    rig.warnings(1, &as_written("votes").replace('N', &present))
+    rig.warnings_as_written(1, &as_written("votes").replace('N', &present))
 }
 
 /// The last step gives a quorum to `remaining` nodes, which have one vote each.
@@ -86,7 +90,8 @@ fn run_devices(rig: &Rig, ids: &[usize]) -> Vec<Running> {
 fn restore_device(rig: &mut Rig, all: &[usize], section: &str, old: Vec<Running>) {
     rig.start_qnetd();
     edit(rig, all, REMOVED, section);
-    let warning = rig.warnings(1, &as_written("reload"));
+    let way_back = procedure().split_once("If you restored `device`").unwrap().1.to_owned();
+    let warning = rig.warnings_as_written(1, &command_in(&way_back, "reload"));
     if section.contains("lms") {
         // This device has outlived its removal from the file.
         assert_says(&warning, &["stopped on all nodes before it starts on any"]);
@@ -252,6 +257,10 @@ fn single_node_loses_a_forced_quorum_at_a_reload_a_restart_or_a_brief_return() {
     on_both("nodes 1 2 3; start 1", |operator| {
         force(operator, 1);
         operator.run(&Step::Reload(1));
+        assert_all(operator, false, 3);
+
+        force(operator, 1);
+        assert!(operator.output(1, "cmap set quorum.note u8 1 --yes").status.success());
         assert_all(operator, false, 3);
 
         force(operator, 1);

@@ -95,9 +95,15 @@ impl Rig {
         self.devices.values_mut().map(|device| usize::from(device.is_running())).sum()
     }
 
-    /// Runs a subcommand that must succeed, and returns its warnings.
+    /// Runs a subcommand with `--yes`. It must succeed. Returns its warnings.
     #[track_caller]
     pub(super) fn warnings(&self, id: usize, words: &str) -> String {
+        self.warnings_as_written(id, &format!("{words} --yes"))
+    }
+
+    /// Like [`warnings`](Self::warnings), but gives no consent of its own.
+    #[track_caller]
+    pub(super) fn warnings_as_written(&self, id: usize, words: &str) -> String {
         let output = shell(self.node(id), &format!("quorate {words} --timeout 1min"));
         assert!(output.status.success(), "{words}: {output:?}");
         stderr(&output).into()

@@ -38,7 +38,7 @@ fn result_of(output: &Output) -> String {
 /// Changes the votes on node 1, and returns the warning about the result.
 #[track_caller]
 fn change(operator: &Operator, words: &str) -> String {
-    result_of(&operator.output(1, &format!("{words} --json")))
+    result_of(&operator.output(1, &format!("{words} --yes --json")))
 }
 
 #[track_caller]
@@ -58,7 +58,8 @@ fn assert_restores_quorum(operator: &Operator, words: &str) {
 #[track_caller]
 fn follow(operator: &Operator, warning: &str) {
     let advice = warning.split('`').find(|code| code.starts_with("quorate votes")).expect(warning);
-    assert_restores_quorum(operator, advice.trim_start_matches("quorate "));
+    let words = advice.trim_start_matches("quorate ").strip_suffix(" --yes").expect(warning);
+    assert_restores_quorum(operator, words);
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn device_that_does_not_vote_has_to_be_removed() {
             let mut file = operator.file(1).clone();
             file.device = None;
             operator.run(&Step::Write(HOSTS.into(), file));
-            assert!(operator.output(1, "reload").status.success());
+            assert!(operator.output(1, "reload --yes").status.success());
             assert_restores_quorum(operator, &format!("votes set-expected {asked}"));
         });
     }
@@ -137,7 +138,7 @@ fn missing_quorum_is_reported_whether_or_not_the_value_changes() {
     on_both("nodes 1 2 3; start 1", |operator| {
         for asked in [3, 2, 2, 7] {
             let warning = change(operator, &format!("votes set-expected {asked}"));
-            assert_says(&warning, &["is not quorate", "`quorate votes set-expected 1`"]);
+            assert_says(&warning, &["is not quorate", "`quorate votes set-expected 1 --yes`"]);
         }
     });
     on_both("nodes 1=0 2; start 1", |operator| {
@@ -284,7 +285,7 @@ fn late_result_is_awaited() {
     wait_until("the node is alone", || {
         json_lines(&fake.output("status --json"))[0]["quorum_state"] == "no"
     });
-    assert_eq!(result_of(&fake.output("votes set-expected 1 --json --timeout 1min")), "");
+    assert_eq!(result_of(&fake.output("votes set-expected 1 --yes --json --timeout 1min")), "");
     assert!(fake.output("status --check").status.success());
 }
 
@@ -293,7 +294,7 @@ fn result_that_does_not_arrive_is_unknown() {
     let config = engine::Config::new([1, 2, 3]).token_timeout(Duration::from_secs(600));
     let fake = start_fake_with(&service("votes-stalled"), config);
     fake.pause(3).unwrap();
-    let warning = result_of(&fake.output("votes set-expected 4 --json --timeout 2"));
+    let warning = result_of(&fake.output("votes set-expected 4 --yes --json --timeout 2"));
     assert_says(&warning, &["whether the change has worked is unknown", "`quorate status`"]);
 }
 
@@ -302,12 +303,12 @@ fn change_that_the_fake_cannot_send_still_warns_of_a_split() {
     let fake = start_fake(&service("votes-unsent"));
     fake.partition(&[vec![1], vec![2, 3]]).unwrap();
     fake.with_cluster(|cluster| cluster.set_sending(1, Sending::Fails));
-    let output = fake.output("votes set 1 3 --timeout 1min");
+    let output = fake.output("votes set 1 3 --yes --timeout 1min");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert_says(stderr(&output), &[REPEAT, "split brain"]);
 
     fake.with_cluster(|cluster| cluster.set_sending(1, Sending::Works));
-    assert_eq!(result_of(&fake.output("votes set 1 3 --json --timeout 1min")), "");
+    assert_eq!(result_of(&fake.output("votes set 1 3 --yes --json --timeout 1min")), "");
     assert!(fake.output("status --check").status.success());
 }
 
@@ -320,7 +321,7 @@ fn change_that_corosync_cannot_send_has_to_be_repeated() {
     let peer = cluster.node(2);
     let expected =
         |node| json_lines(&shell(node, "quorate status --json"))[0]["expected_votes"].clone();
-    let set_expected = || shell(node, "quorate votes set-expected 3 --json");
+    let set_expected = || shell(node, "quorate votes set-expected 3 --yes --json");
     skip_unless!(fill_send_queue(node, peer));
     let output = set_expected();
     drain_send_queue(node, peer);

@@ -99,7 +99,7 @@ impl Pair {
 
     /// Returns whether the daemon has accepted its file.
     pub(super) fn reload(&self, id: usize) -> bool {
-        self.output(id, "quorate reload --timeout 1min").status.success()
+        self.output(id, "quorate reload --yes --timeout 1min").status.success()
     }
 
     pub(super) fn dry_run(&self, id: usize) -> Value {

@@ -152,7 +152,7 @@ fn key_that_was_copied_with_its_time_is_reloaded() {
     let report = pair.doctor(2);
     // Only the operator knows whether the key has been reloaded.
     assert_eq!(report.plan(), [""; 0], "{report:?}");
-    let reload = "first copy the file and the key to all nodes and run `quorate reload`";
+    let reload = "first copy the file and the key to all nodes and run `quorate reload";
     assert!(report.has_problem("config", reload), "{report:?}");
 
     // The fix of a note reloads the key, but an operator or a script may skip a note.

@@ -3,6 +3,7 @@
 //! Without sockets and processes, this covers far more histories than the command's own tests can.
 //! `QUORATE_HISTORIES=COUNT` or `FIRST..END` runs more of them.
 
+mod consent;
 mod observe;
 mod plans;
 mod predictions;

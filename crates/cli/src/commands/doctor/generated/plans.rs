@@ -271,7 +271,7 @@ fn note_on_the_key_advises_no_reload_that_is_withheld() {
              partition 1 / 2,3; write 1: {file} key=1"
         ));
         let findings = join(diagnose(&simulation, 1, &[]), "\n");
-        assert_eq!(findings.contains("`quorate reload`"), is_advised, "{findings}");
+        assert_eq!(findings.contains("run `quorate reload"), is_advised, "{findings}");
     }
 }
 

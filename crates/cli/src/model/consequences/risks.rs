@@ -1,0 +1,117 @@
+//! Decides whether a change needs the operator's consent.
+//!
+//! It does if it can cost the quorum, split the cluster, expel a member or end corosync-qdevice. An
+//! unknown outcome counts only if the change touches something that the quorum depends on.
+
+use votequorum::{NodeId, NodeInfo};
+
+use super::{Change, Consequences, Edit, is_refused_by_all};
+use crate::model::conf::{Checked, Key};
+use crate::model::state::{Quorum, Rules, Running};
+
+impl Consequences {
+    /// Whether the command asks before it makes `change`, whose consequences these are.
+    pub(crate) fn needs_consent(&self, running: Running<'_>, change: Change<'_>) -> bool {
+        let file = change.file();
+        // The other members may accept a file that this node refuses.
+        let elsewhere = self
+            .if_accepted
+            .as_deref()
+            .filter(|_| file.is_some_and(|file| !is_refused_by_all(running, file)));
+        !self.risks(running, change).is_empty()
+            || !self.expelled.is_empty()
+            || !self.stranded.is_empty()
+            || file.is_some_and(|file| has_new_encryption(file) && running.members().len() > 1)
+            || elsewhere.is_some_and(|accepted| accepted.needs_consent(running, change))
+    }
+
+    /// Like [`needs_consent`](Self::needs_consent), after whatever makes corosync refuse the file is gone.
+    pub(crate) fn needs_consent_once_accepted(
+        &self,
+        running: Running<'_>,
+        change: Change<'_>,
+    ) -> bool {
+        self.if_accepted.as_deref().unwrap_or(self).needs_consent(running, change)
+    }
+
+    /// Describes the risks to the quorum and the quorum device that need consent.
+    pub(crate) fn risks(&self, running: Running<'_>, change: Change<'_>) -> Vec<String> {
+        let mut risks = Vec::from_iter(self.device_exit_text());
+        if self.is_quorate.is_some() || self.adds_split || can_disturb(running, change) {
+            risks.extend(self.costs(running));
+        }
+        risks
+    }
+}
+
+/// Whether corosync is configured to have a quorum, even if votequorum does not answer.
+pub(crate) fn has_votequorum(running: Running<'_>) -> bool {
+    running.map.text("quorum.provider") == Some("corosync_votequorum")
+}
+
+/// A key file that was written after the daemon's start counts, although a reload may have read it.
+fn has_new_encryption(file: &Checked) -> bool {
+    file.changes_crypto || file.host.key == Key::Modified
+}
+
+/// Whether `change` can take the quorum from this partition, or give it one.
+fn can_disturb(running: Running<'_>, change: Change<'_>) -> bool {
+    let Some(quorum) = running.quorum else { return has_votequorum(running) };
+    let is_quorate = running.is_quorate() == Some(true);
+    match change {
+        // corosync refuses a value that would cost the quorum.
+        Change::ExpectedVotes(_) => !is_quorate,
+        Change::Votes(NodeId::QDEVICE, votes) => votes != quorum.local.qdevice_votes,
+        Change::Votes(node, votes) => {
+            let has_more = |member: &NodeInfo| member.node_id == node && member.votes > votes;
+            !is_quorate || quorum.members().any(has_more)
+        }
+        Change::Reload(file, Edit::None | Edit::RaiseToken | Edit::RemoveLinks(_)) => {
+            reload_can_disturb(running, quorum, file)
+        }
+        _ => true,
+    }
+}
+
+/// Even an unchanged file undoes changes of votes.
+fn reload_can_disturb(running: Running<'_>, quorum: &Quorum, file: Option<&Checked>) -> bool {
+    let old = Rules::running(running.map, running.config, Some(quorum));
+    let new = match file.map(|file| &file.conf) {
+        Some(Ok(conf)) => Rules::of_file(conf, running.config),
+        Some(Err(_)) => return false,
+        None => old.clone(),
+    };
+    let mut differences = file.iter().flat_map(|file| &file.differences);
+    differences.any(|change| change.key.starts_with("quorum.device."))
+        || file.is_some_and(has_new_encryption)
+        || changes_nodes(running, &old, &new)
+        || changes_votes(running, quorum, &new)
+        || new.two_node != old.two_node
+}
+
+/// Whether a change of the node list can matter.
+fn changes_nodes(running: Running<'_>, old: &Rules, new: &Rules) -> bool {
+    // Tracked votes do not rise until an added node joins.
+    let ignores_added = running.map.is_tracking()
+        && running.is_quorate() == Some(true)
+        && !new.has_device
+        && old.tie_breaker.is_none();
+    match ignores_added {
+        true => old.votes.keys().any(|node| !new.votes.contains_key(node)),
+        false => old.votes.keys().ne(new.votes.keys()),
+    }
+}
+
+/// Whether any votes that corosync has now differ from those that it takes from `new`.
+fn changes_votes(running: Running<'_>, quorum: &Quorum, new: &Rules) -> bool {
+    let differs = |node: &NodeInfo| {
+        new.votes.get(&node.node_id).is_some_and(|votes| *votes != u64::from(node.votes))
+    };
+    let device_votes = u64::from(quorum.local.qdevice_votes);
+    let tracked = running.map.get("runtime.votequorum.ev_tracking_barrier");
+    let configured = tracked.unwrap_or_else(|| new.expected_votes_with(false));
+    let expected = configured.max(new.votes_of(&quorum.members) + device_votes);
+    quorum.nodes.iter().any(differs)
+        || new.device_votes() != Some(device_votes)
+        || quorum.members().any(|member| u64::from(member.expected_votes) != expected)
+}
