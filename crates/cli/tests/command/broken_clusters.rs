@@ -132,14 +132,13 @@ fn the_losing_side_of_a_split_is_not_quorate() {
 fn wait_for_qnetd_interrupts_the_winner_only_without_max_undecided() {
     let Some(cluster) = WithQnetd::start(6000) else { return };
     let notify = |index: usize, options: &str| {
-        let words = format!("notify --json --exec true{options}");
+        let words = format!("notify --json {options} --exec true");
         let mut notify =
             cluster.nodes[index].namespace().run(|| Running::start(&mut quorate(&words)));
         notify.wait_for("quorum", |line| line["quorate"] == "yes");
         notify
     };
-    // On a busy machine, the default age of the token can expire just before the ring forms.
-    let mut patient = notify(0, " --max-undecided 1min --max-age 1min");
+    let mut patient = notify(0, "--max-undecided 1min");
     let mut winner = notify(0, "");
     let mut loser = notify(1, "");
     cluster.network.cut(2);
