@@ -102,7 +102,7 @@ pub(super) fn leave_rule_based_ha(trial: &Trial<'_>) -> Vec<Hit> {
     const START: &str = "set -a; . /opt/ncs/installdirs; NORTHBOUND_PORT=2022
         setpriv --reuid nso --regid nso --init-groups ncs --cd $NCS_RUN_DIR -c /etc/ncs/ncs.conf
         ncs_cli <<<'high-availability enable'";
-    const ORDER: &str = "CONFD_HA_TOKEN=rules quorate confd --nso";
+    const ORDER: &str = "CONFD_HA_TOKEN=rules quorate confd --nso --server-uid $(id -u nso)";
     let (first, [primary, second]) = (trial.primary(), trial.secondaries());
     trial.without_clients(|| {
         remove(trial);
