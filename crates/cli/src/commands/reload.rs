@@ -6,16 +6,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use corosync_cfg::{Admin, CsError, Error};
+use quorate_codec::cmap::conf::Conf;
 use serde_json::{Value, json};
 
 use crate::model::conf::{Checked, File, Takes};
 use crate::model::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
-use crate::model::state::{Config, Observed, Running, Split};
+use crate::model::state::{Config, Map, Observed, Running, Split};
 use crate::util::cluster::{Cluster, Target};
 use crate::util::consent::{Consent, unpredictable, warn};
 use crate::util::failure::{Exit, Failure};
 use crate::util::output::{done, join, print, wrap};
 use crate::util::{explain, log};
+
+const CLUSTER_NAME: &str = "totem.cluster_name";
 
 /// Makes every member reload its own corosync.conf.
 ///
@@ -106,7 +109,9 @@ impl Forecast {
                 Ok(file) => file,
                 Err(why) => return Ok(Self::unknown(&why)),
             },
-            None if cluster.is_fake() => return Ok(Self::of_fake(cluster, observed).await),
+            None if is_fake(cluster, &observed.map) => {
+                return Ok(Self::of_fake(cluster, observed).await);
+            }
             None => {
                 return Ok(Self::unknown("corosync's process is not visible, nor is its file"));
             }
@@ -141,12 +146,22 @@ impl Forecast {
         }
         let doubts = file.iter().flat_map(|file| file.doubts(running));
         warnings.extend(doubts.map(|doubt| format!("unknown: {doubt}")));
-        Self { warnings, needs_consent: consequences.needs_consent(running, change) }
+        let hides_key = file.is_some_and(Checked::hides_key) && running.members().len() > 1;
+        Self { warnings, needs_consent: hides_key || consequences.needs_consent(running, change) }
     }
 
     fn unknown(why: &str) -> Self {
         Self { warnings: vec![unpredictable(why)], needs_consent: true }
     }
+}
+
+/// Whether a fake answers. A recorder has other sockets too, but relays to the corosync beside it.
+fn is_fake(cluster: &Cluster, map: &Map) -> bool {
+    let is_other_cluster = |file: File| {
+        let conf = file.read().ok().and_then(|bytes| Conf::parse(&bytes).ok());
+        conf.is_some_and(|conf| conf.text(CLUSTER_NAME) != map.text(CLUSTER_NAME))
+    };
+    cluster.has_other_sockets() && File::of_neighbour(cluster).is_none_or(is_other_cluster)
 }
 
 async fn predict_reload(
@@ -280,6 +295,9 @@ impl DryRun<'_> {
         let mut text = String::from(match (was_quorate, is_quorate) {
             (Some(true), Some(true)) if needs_same_key => {
                 "this partition stays quorate if every member has this key"
+            }
+            (Some(true), Some(true)) if self.consequences.needs_same_file => {
+                "this partition stays quorate if every member has this file"
             }
             (Some(true), Some(true)) => "this partition stays quorate",
             (Some(true), Some(false)) => "this partition is quorate now, but not afterwards",

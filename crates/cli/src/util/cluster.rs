@@ -48,7 +48,7 @@ pub(crate) struct Cluster {
     pub(crate) timeout: Duration,
     options: ConnectOptions,
     may_be_fake: bool,
-    is_fake: bool,
+    has_other_sockets: bool,
     shm_root: Option<PathBuf>,
     pub(crate) embedded: Option<Arc<Embedded>>,
 }
@@ -68,7 +68,7 @@ impl Target {
         let embedded = self.embedded.then(|| Embedded::start(has_device)).transpose()?;
         let service = embedded.as_ref().map_or(&*self.service, Embedded::service);
         let may_be_fake = !is_corosync(service) || self.socket_dir.is_some();
-        let is_fake = !is_corosync(service)
+        let has_other_sockets = !is_corosync(service)
             || self
                 .socket_dir
                 .iter()
@@ -88,7 +88,7 @@ impl Target {
         }
         let shm_root = self.shm_root.clone();
         let embedded = embedded.map(Arc::new);
-        Ok(Cluster { timeout, options, may_be_fake, is_fake, shm_root, embedded })
+        Ok(Cluster { timeout, options, may_be_fake, has_other_sockets, shm_root, embedded })
     }
 }
 
@@ -98,9 +98,9 @@ impl Cluster {
         !self.may_be_fake
     }
 
-    /// Whether it cannot be a corosync: it has another name, or a fake's control socket beside it.
-    pub(crate) fn is_fake(&self) -> bool {
-        self.is_fake
+    /// Whether its sockets cannot be corosync's: they have another name, or a fake's beside them.
+    pub(crate) fn has_other_sockets(&self) -> bool {
+        self.has_other_sockets
     }
 
     /// Where corosync's shared memory is mounted.

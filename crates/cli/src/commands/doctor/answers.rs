@@ -6,6 +6,7 @@ use qbipc::engine::{Error, ErrorKind};
 use quorate_codec::cmap::conf::Conf;
 
 use super::delivery;
+use crate::model::conf::needs_single_votes;
 use crate::model::state::{Config, Links, Map, Pause, Quorum, Running, Totem};
 use crate::util::cluster::Cluster;
 
@@ -79,6 +80,7 @@ impl Answers {
             config,
             quorum: self.votequorum.as_ref().ok(),
             links: self.links.as_ref().ok(),
+            uses_ffsplit: Some(needs_single_votes(map)),
         })
     }
 

@@ -8,7 +8,9 @@ use quorate_codec::cmap::conf::Conf;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
+use super::File;
 use crate::model::state::Map;
+use crate::util::cluster::Cluster;
 use crate::util::process::Process;
 
 /// The socket of `corosync-qdevice-tool`, relative to the root directory.
@@ -66,6 +68,19 @@ pub(super) fn mistake(conf: &Conf) -> Option<String> {
 /// Whether the configured corosync-qdevice exits unless it and each node have one vote.
 pub(crate) fn needs_single_votes(map: &Map) -> bool {
     algorithm(|key| map.text(key)) == Some("ffsplit")
+}
+
+/// Whether the running corosync-qdevice uses ffsplit; `None` if that is unknown.
+pub(crate) async fn uses_ffsplit(cluster: &Cluster, map: &Map) -> Option<bool> {
+    let is_configured = needs_single_votes(map);
+    if !map.was_reloaded() || algorithm(|key| map.text(key)).is_none() {
+        return Some(is_configured);
+    }
+    let in_use = async { settings(&File::of_daemon(cluster)?.daemon?, cluster.timeout).await };
+    match in_use.await {
+        Some(in_use) => Some(running_algorithm(map, Some(&in_use)) == Some("ffsplit")),
+        None => is_configured.then_some(true),
+    }
 }
 
 /// The algorithm of the running corosync-qdevice: by the settings `in_use`, or else by cmap.

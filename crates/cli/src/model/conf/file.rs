@@ -38,9 +38,14 @@ impl File {
         Self { name, path, installed, root, is_native: true, daemon: None }
     }
 
-    /// Returns the file of the corosync in this network namespace, if its process is visible.
+    /// Like [`of_neighbour`](Self::of_neighbour), if that is the daemon of `cluster`.
     pub(crate) fn of_daemon(cluster: &Cluster) -> Option<Self> {
-        let own = Process::own(cluster.shm_root()).filter(|_| cluster.is_corosync())?;
+        cluster.is_corosync().then(|| Self::of_neighbour(cluster))?
+    }
+
+    /// Returns the file of the corosync in this network namespace, if its process is visible.
+    pub(crate) fn of_neighbour(cluster: &Cluster) -> Option<Self> {
+        let own = Process::own(cluster.shm_root())?;
         let daemon = own.neighbour("corosync")?;
         let process = daemon.path();
         let arguments = fs::read(process.join("cmdline")).ok()?;

@@ -17,7 +17,7 @@ use std::io;
 
 use quorate_codec::cmap::conf::Conf;
 
-pub(crate) use self::device::{needs_single_votes, running_algorithm};
+pub(crate) use self::device::{needs_single_votes, running_algorithm, uses_ffsplit};
 pub(crate) use self::diff::Difference;
 pub(crate) use self::dry_run::{Outcome, program};
 pub(crate) use self::file::File;
@@ -170,6 +170,16 @@ impl Checked {
         self.uses_key() && self.may_change_crypto(running)
     }
 
+    /// Whether corosync-qdevice is known to exit with these settings.
+    pub(crate) fn breaks_device(&self) -> bool {
+        self.conf.as_ref().is_ok_and(|conf| device::mistake(conf).is_some())
+    }
+
+    /// Whether it needs a key file that this process cannot reach.
+    pub(crate) fn hides_key(&self) -> bool {
+        self.host.key == Key::Unseen && self.uses_key()
+    }
+
     pub(crate) fn uses_key(&self) -> bool {
         self.conf.as_ref().is_ok_and(Conf::uses_key)
     }
@@ -227,7 +237,7 @@ impl Checked {
             ));
         }
         doubts.extend(self.host.users.as_ref().and_then(|users| users::doubt(users, running)));
-        if self.host.key == Key::Unseen && conf.uses_key() {
+        if self.hides_key() {
             doubts.push("whether the key changes: its file is not visible from here".into());
         }
         let mut names = host::addresses(conf).map(|(.., name)| name);

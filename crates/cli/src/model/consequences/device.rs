@@ -20,6 +20,8 @@ pub(super) enum DeviceExit {
     Now,
     /// When it next checks the votes.
     Later,
+    /// Only if it uses another algorithm than cmap shows.
+    IfFfsplit,
     /// Perhaps during the reload, because of votes that were set before.
     InReload,
 }
@@ -27,7 +29,8 @@ pub(super) enum DeviceExit {
 impl DeviceExit {
     /// For a change of votes.
     pub(super) fn of(running: Running<'_>, change: Change<'_>) -> Option<Self> {
-        let quorum = running.quorum.filter(|_| needs_single_votes(running.map))?;
+        let may_check = needs_single_votes(running.map) || running.uses_ffsplit != Some(false);
+        let quorum = running.quorum.filter(|_| may_check)?;
         let votes_after = |voter, votes| match change {
             Change::Votes(changed, new) if changed == voter => u64::from(new),
             _ => u64::from(votes),
@@ -42,11 +45,17 @@ impl DeviceExit {
         let runs = is_registered(quorum);
         let total = quorum.members().map(of_node).sum::<u64>() + of_device;
         let raises_expected = total > quorum.local.expected_votes.into();
-        match change {
-            Change::ExpectedVotes(_) if runs => Some(Self::Now),
-            Change::Votes(..) if runs && raises_expected => Some(Self::Now),
-            Change::Votes(_, votes) if votes != 1 => Some(Self::Later),
-            _ => None,
+        let exit = match change {
+            Change::ExpectedVotes(_) if runs => Self::Now,
+            Change::Votes(..) if runs && raises_expected => Self::Now,
+            Change::Votes(_, votes) if votes != 1 => Self::Later,
+            _ => return None,
+        };
+        match running.uses_ffsplit {
+            Some(true) => Some(exit),
+            // cmap has that algorithm for its next start.
+            Some(false) => Some(Self::Later),
+            None => runs.then_some(Self::IfFfsplit),
         }
     }
 }
@@ -130,6 +139,6 @@ impl Reload<'_> {
     }
 }
 
-fn is_registered(quorum: &Quorum) -> bool {
+pub(super) fn is_registered(quorum: &Quorum) -> bool {
     quorum.members().any(|member| Device::of(member.flags) != Device::Unregistered)
 }

@@ -102,7 +102,7 @@ pub(crate) struct Consequences {
     /// The votes afterwards; `None` unless they are known to be too few.
     shortfall: Option<Tally>,
     /// Whether the members are quorate by the new file, but not by the old one.
-    needs_same_file: bool,
+    pub(crate) needs_same_file: bool,
     /// Whether this partition gains quorum only if the one absent node joins, which leaves no rival.
     needs_absent_node: bool,
     /// How a reload can disturb the vote of the quorum device; empty unless the quorum needs that vote.
@@ -115,6 +115,8 @@ pub(crate) struct Consequences {
     pub(crate) split: Split,
     /// Whether the change makes that possible, or easier.
     pub(crate) adds_split: bool,
+    /// Whether that is only because of the added nodes, and only until they have joined.
+    split_ends_with_join: bool,
     /// Whether other nodes may count votes in a way that `split` does not cover.
     has_hidden_votes: bool,
 }
@@ -341,6 +343,21 @@ impl Consequences {
         if !matches!(change, Change::Stop(_)) {
             self.compare_splits(&bounds.before, &bounds.after, old, new);
         }
+        self.split_ends_with_join = self.only_added_nodes_can_split(&bounds, old, new);
+    }
+
+    /// corosync counts the votes of the device, or raises tracked votes, only once an added node joins.
+    fn only_added_nodes_can_split(&self, bounds: &Bounds<'_>, old: &Rules, new: &Rules) -> bool {
+        let Bounds { before, after, .. } = bounds;
+        let only_adds =
+            !self.added.is_empty() && self.removed.is_empty() && self.unlisted.is_empty();
+        let all: Vec<_> = new.votes.keys().copied().collect();
+        only_adds
+            && self.split == Split::Later
+            && before.is_quorate
+            && after.margin() <= before.margin()
+            && after.split(old, old) == Split::Impossible
+            && new.started(&all, new.has_device).split(new, new) == Split::Impossible
     }
 
     /// Whether corosync is sure to count the votes that the file gives to the members.

@@ -108,6 +108,10 @@ impl Consequences {
                  node list change, which can cost the quorum: {SINGLE_VOTES}. To prevent that, \
                  set the votes back to 1. If corosync refuses, {RELOAD}"
             ),
+            DeviceExit::IfFfsplit => format!(
+                "corosync-qdevice can exit if it has started with ffsplit, which cmap does not show \
+                 after a reload: {SINGLE_VOTES}"
+            ),
             DeviceExit::InReload => format!(
                 "corosync-qdevice can exit during the reload: {SINGLE_VOTES}, even for one that is \
                  down. First set the votes that `quorate status` shows back to 1"
@@ -213,6 +217,7 @@ impl Consequences {
             None if refusal.is_none() => warnings.extend(self.harms(running, file)),
             None => {}
         }
+        warnings.extend(self.risks_of_other_files(running));
         warnings
     }
 

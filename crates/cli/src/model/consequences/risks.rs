@@ -5,7 +5,8 @@
 
 use votequorum::{NodeId, NodeInfo};
 
-use super::{Change, Consequences, Edit, is_refused_by_all};
+use super::device::is_registered;
+use super::{Change, Consequences, Edit, Refusal, is_refused_by_all, predict};
 use crate::model::conf::{Checked, Key};
 use crate::model::state::{Quorum, Rules, Running};
 
@@ -21,6 +22,8 @@ impl Consequences {
         !self.risks(running, change).is_empty()
             || !self.expelled.is_empty()
             || !self.stranded.is_empty()
+            || (self.needs_same_file && file.is_some())
+            || file.is_some_and(|file| self.ends_device(running, file))
             || file.is_some_and(|file| has_new_encryption(file) && running.members().len() > 1)
             || elsewhere.is_some_and(|accepted| accepted.needs_consent(running, change))
     }
@@ -37,10 +40,31 @@ impl Consequences {
     /// Describes the risks to the quorum and the quorum device that need consent.
     pub(crate) fn risks(&self, running: Running<'_>, change: Change<'_>) -> Vec<String> {
         let mut risks = Vec::from_iter(self.device_exit_text());
-        if self.is_quorate.is_some() || self.adds_split || can_disturb(running, change) {
-            risks.extend(self.costs(running));
+        let adds_split = self.adds_split && !self.split_ends_with_join;
+        if self.is_quorate.is_some() || adds_split || can_disturb(running, change) {
+            risks.extend(self.loss_text());
+            risks.extend(self.split_text(running).filter(|_| !self.split_ends_with_join));
+        }
+        if change.file().is_some() {
+            risks.extend(self.risks_of_other_files(running));
         }
         risks
+    }
+
+    /// Describes what the other members' reloads risk, if only this node has the file that it refuses.
+    pub(super) fn risks_of_other_files(&self, running: Running<'_>) -> Vec<String> {
+        if !matches!(self.refusal, Refusal::Certain(_)) || running.members().len() < 2 {
+            return Vec::new();
+        }
+        let unchanged = Change::Reload(None, &Edit::None);
+        let risks = predict(running, unchanged).risks(running, unchanged).into_iter();
+        risks.map(|risk| format!("if another member reloads an unchanged file, {risk}")).collect()
+    }
+
+    fn ends_device(&self, running: Running<'_>, file: &Checked) -> bool {
+        !matches!(self.refusal, Refusal::Certain(_))
+            && running.quorum.is_some_and(is_registered)
+            && file.breaks_device()
     }
 }
 
@@ -49,9 +73,9 @@ pub(crate) fn has_votequorum(running: Running<'_>) -> bool {
     running.map.text("quorum.provider") == Some("corosync_votequorum")
 }
 
-/// A key file that was written after the daemon's start counts, although a reload may have read it.
+/// A key file that has changed since the daemon's start counts, although a reload may have read it.
 fn has_new_encryption(file: &Checked) -> bool {
-    file.changes_crypto || file.host.key == Key::Modified
+    file.changes_crypto || matches!(file.host.key, Key::Modified | Key::Touched)
 }
 
 /// Whether `change` can take the quorum from this partition, or give it one.

@@ -27,6 +27,7 @@ pub(crate) use self::running::{ForeignVotes, Running};
 pub(crate) use self::split::{Ballot, Partition, Rules, Split, TieBreaker};
 pub(crate) use self::tally::Tally;
 pub(crate) use self::totem::{Pause, Totem};
+use crate::model::conf::uses_ffsplit;
 use crate::util::cluster::Cluster;
 use crate::util::{explain, log};
 
@@ -107,6 +108,7 @@ pub(crate) struct Observed {
     pub(crate) config: Config,
     pub(crate) quorum: Option<Quorum>,
     pub(crate) links: Option<Links>,
+    pub(crate) uses_ffsplit: Option<bool>,
 }
 
 impl Observed {
@@ -118,7 +120,8 @@ impl Observed {
         };
         let (map, config) = Map::fetch(cluster).await?;
         let links = Links::fetch(cluster, &config).await.ok();
-        Ok(Self { map, config, quorum, links })
+        let uses_ffsplit = uses_ffsplit(cluster, &map).await;
+        Ok(Self { map, config, quorum, links, uses_ffsplit })
     }
 
     /// See [`Config::restore_nodes`].

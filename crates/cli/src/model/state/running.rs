@@ -13,12 +13,20 @@ pub(crate) struct Running<'a> {
     pub(crate) config: &'a Config,
     pub(crate) quorum: Option<&'a Quorum>,
     pub(crate) links: Option<&'a Links>,
+    /// Whether corosync-qdevice runs with that algorithm, which a reload does not change.
+    pub(crate) uses_ffsplit: Option<bool>,
 }
 
 impl<'a> From<&'a Observed> for Running<'a> {
     fn from(observed: &'a Observed) -> Self {
-        let Observed { map, config, quorum, links } = observed;
-        Self { map, config, quorum: quorum.as_ref(), links: links.as_ref() }
+        let Observed { map, config, quorum, links, uses_ffsplit } = observed;
+        Self {
+            map,
+            config,
+            quorum: quorum.as_ref(),
+            links: links.as_ref(),
+            uses_ffsplit: *uses_ffsplit,
+        }
     }
 }
 

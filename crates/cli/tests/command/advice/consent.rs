@@ -4,10 +4,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 
+use qbipc::ConnectOptions;
 use quorate_fixtures::live::{Config, QbIpcType, wait_until};
+use quorate_fixtures::record::Proxy;
 use quorate_tests::history::{Conf, HOSTS, Step};
 use quorate_tests::live::{Node, has_corosync, skip_unless};
-use quorate_tests::process::{output_with_input, stderr};
+use quorate_tests::process::{output_with_input, stderr, stdout};
 use serde_json::json;
 
 use super::cases::{fake_after, on_both};
@@ -41,6 +43,10 @@ fn runs(operator: &Operator, words: &str) {
     assert!(words.contains("--yes") || doubts_quorum == [false; 2], "{words}: {output:?}");
 }
 
+fn in_script(rig: &Rig, words: &str) -> Output {
+    shell(rig.node(1), &format!("quorate {words} --timeout 1min"))
+}
+
 fn is_quorate(operator: &Operator) -> bool {
     operator.views().0[&1].is_quorate
 }
@@ -66,21 +72,52 @@ fn reload_that_ends_a_forced_quorum_needs_consent() {
 #[ignore = "slow"]
 fn reload_asks_before_it_expels_a_member_but_not_before_it_adds_one() {
     skip_unless!(has_corosync());
-    // Tracked votes do not rise with the list, so the prediction for four nodes would be a split.
-    for (option, nodes) in [("", "1 2 3"), ("tracking", "1 2 3 4")] {
+    for option in ["", "tracking", "allow_downscale"] {
         let file = |nodes: &str| Conf::parse(&format!("nodes {nodes} {option}"));
-        let mut operator = Operator::live(&file(nodes)).after(&[1, 2, 3].map(Step::Start));
+        let mut operator = Operator::live(&file("1 2 3")).after(&[1, 2, 3].map(Step::Start));
         operator.run(&Step::Write(HOSTS.into(), file("1 2")));
         refuses(&operator, "reload", "a reload expels n3");
         assert!(!operator.output(1, "cmap get config.reload_status").status.success());
 
-        for nodes in [nodes, &format!("{nodes} 5")] {
+        for nodes in ["1 2 3", "1 2 3 4"] {
             operator.run(&Step::Write(HOSTS.into(), file(nodes)));
             runs(&operator, "reload");
         }
         runs(&operator, "cmap get nodelist.node.3.nodeid");
         assert!(is_quorate(&operator));
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn reload_asks_if_a_forced_quorum_depends_on_the_files_of_other_members() {
+    skip_unless!(has_corosync());
+    let rig = Rig::new(4, "");
+    rig.start(&[1, 2]);
+    rig.warnings(1, "votes set-expected 2");
+    rig.node(1).edit_config("logging {", "logging {\nto_syslog no");
+    assert_asks(&in_script(&rig, "reload"), "if another member reloads an unchanged file");
+    rig.wait_for_votes(&[1, 2], 2, "yes");
+
+    let steps = [Step::Start(1), Step::Start(2), Step::SetExpected { at: 1, votes: 2 }];
+    drop(rig);
+    let mut operator = Operator::live(&Conf::parse("nodes 1 2 3 4")).after(&steps);
+    operator.run(&Step::Write([1].into(), Conf::parse("nodes 1 2")));
+    refuses(&operator, "reload", "unless every member has this file");
+    let dry_run = operator.output(1, "reload --dry-run");
+    assert_says(stdout(&dry_run), &["stays quorate if every member has this file"]);
+}
+
+#[test]
+fn reload_through_a_recorder_needs_consent() {
+    skip_unless!(has_corosync());
+    let node = Node::start(&Config::single(QbIpcType::Shm));
+    node.run_multi_thread(async || {
+        let mut proxy = Proxy::new();
+        proxy.corosync(ConnectOptions::new("votequorum"), "recorded").await.unwrap();
+        let output = shell(&node, "quorate reload --service recorded --timeout 1min");
+        assert_asks(&output, "is unknown");
+    });
 }
 
 #[test]
@@ -229,9 +266,8 @@ fn taking_the_vote_of_the_device_away_needs_consent() {
     const NEEDS: &str = "needs the vote of its quorum device";
     skip_unless!(has_daemons());
     let mut rig = Rig::pair("ffsplit");
-    let run = |rig: &Rig, words| shell(rig.node(1), &format!("quorate {words} --timeout 1min"));
     for words in ["votes set-qdevice 2", "votes set n1 2", "cmap set quorum.device.votes 2"] {
-        assert_asks(&run(&rig, words), EXITS);
+        assert_asks(&in_script(&rig, words), EXITS);
     }
     for words in ["cmap set quorum.note u8 1", "cmap delete quorum.note"] {
         assert_eq!(rig.warnings_as_written(1, words), "");
@@ -243,13 +279,42 @@ fn taking_the_vote_of_the_device_away_needs_consent() {
     rig.node(1).wait_until("node 2 has left", || rig.status(1)["members"] == json!([1]));
     rig.wait_for_votes(&[1], 2, "yes");
     for words in ["qdevice unregister Qdevice", "cmap set quorum.device.timeout u32 3000"] {
-        assert_asks(&run(&rig, words), NEEDS);
+        assert_asks(&in_script(&rig, words), NEEDS);
     }
-    assert_eq!(run(&rig, "qdevice unregister Another").status.code(), Some(1));
+    assert_eq!(in_script(&rig, "qdevice unregister Another").status.code(), Some(1));
     rig.node(1).edit_config("logging {", "logging {\nsyslog_priority: warning");
     assert_eq!(rig.warnings_as_written(1, "reload"), "");
     assert_eq!(rig.status(1)["quorum_state"], "yes");
 
     assert_says(&rig.warnings_as_written(1, "qdevice unregister Qdevice --yes"), &[NEEDS]);
     rig.wait_for_votes(&[1], 1, "no");
+}
+
+#[test]
+#[ignore = "slow"]
+fn votes_are_judged_by_the_algorithm_that_the_device_has_started_with() {
+    skip_unless!(has_daemons());
+    let mut rig = Rig::pair("ffsplit");
+    rig.node(1).edit_config("nodeid: 2", "nodeid: 2\nquorum_votes: 2");
+    assert_asks(&in_script(&rig, "reload"), "corosync-qdevice exits unless");
+    rig.node(1).edit_config("\nquorum_votes: 2", "");
+
+    [1, 2].into_iter().for_each(|id| rig.node(id).edit_config("ffsplit", "lms"));
+    rig.warnings_as_written(1, "reload");
+    assert_asks(&in_script(&rig, "votes set-qdevice 2"), "corosync-qdevice exits on every member");
+    rig.wait_for_votes(&[1, 2], 3, "yes");
+    assert_eq!(rig.count_running_devices(), 2);
+}
+
+#[test]
+#[ignore = "slow"]
+fn adding_a_node_to_a_pair_with_a_device_needs_no_consent() {
+    skip_unless!(has_daemons());
+    let rig = Rig::pair("ffsplit");
+    for id in [1, 2] {
+        let third = "nodelist {\nnode {\nnodeid: 3\nname: n3\nring0_addr: 10.9.8.3\n}";
+        rig.node(id).edit_config("nodelist {", third);
+    }
+    rig.warnings_as_written(1, "reload");
+    rig.wait_for_votes(&[1, 2], 3, "yes");
 }

@@ -6,6 +6,7 @@ use quorate_tests::thorough::scaled;
 
 use super::observe::{observe, observe_with_file};
 use super::{after, for_each_partition, is_quorate, members, quorate_sides, replay};
+use crate::model::conf::Key;
 use crate::model::consequences::{Change, Edit, predict};
 
 const UNASKED: &str = "change without consent";
@@ -53,6 +54,30 @@ fn changes_of_votes_without_consent_do_no_harm() {
             }
         });
     });
+}
+
+#[test]
+fn reload_needs_consent_if_the_key_file_may_have_been_replaced() {
+    let simulation = after("nodes 1 2 3 key=1; start 1 2 3");
+    for key in [Key::Unchanged, Key::Modified, Key::Touched] {
+        let (observed, mut file) = observe_with_file(&simulation, 1);
+        file.host.key = key;
+        let running = (&observed).into();
+        let change = Change::Reload(Some(&file), &Edit::None);
+        let asks = predict(running, change).needs_consent(running, change);
+        assert_eq!(asks, file.host.key != Key::Unchanged, "{:?}", file.host.key);
+    }
+}
+
+#[test]
+fn added_node_needs_consent_if_the_file_still_allows_a_split_after_it_has_joined() {
+    for option in ["two_node", "expected=1"] {
+        let simulation = after(&format!("nodes 1 2; start 1 2; write 1,2: nodes 1 2 3 {option}"));
+        let (observed, file) = observe_with_file(&simulation, 1);
+        let running = (&observed).into();
+        let change = Change::Reload(Some(&file), &Edit::None);
+        assert!(predict(running, change).needs_consent(running, change), "{option}");
+    }
 }
 
 fn check_reload(simulation: Simulation, node: u32, tally: &Tally) {

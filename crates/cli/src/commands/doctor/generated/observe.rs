@@ -7,7 +7,7 @@ use corosync_cmap::{MemberStatus, Node};
 use quorate_tests::history::{HOSTS, Simulation, node_list};
 use votequorum::{NodeId, NodeInfoFlags};
 
-use crate::model::conf::{Checked, File, Key};
+use crate::model::conf::{Checked, File, Key, needs_single_votes};
 use crate::model::state::{Config, Link, Links, Map, Observed, Quorate, Quorum};
 
 /// The keys that histories set, besides those of nodes, and those that predictions read.
@@ -34,7 +34,8 @@ pub(super) fn observe(simulation: &Simulation, at: u32) -> Observed {
         ..Config::default()
     };
     let links = links(simulation, &quorum, &config);
-    Observed { map, config, quorum: Some(quorum), links: Some(links) }
+    let uses_ffsplit = Some(needs_single_votes(&map));
+    Observed { map, config, quorum: Some(quorum), links: Some(links), uses_ffsplit }
 }
 
 /// Also reads the node's file, and compares it.
@@ -45,7 +46,7 @@ pub(super) fn observe_with_file(simulation: &Simulation, at: u32) -> (Observed, 
     file.host.name = Some(format!("n{at}"));
     file.host.names = HOSTS.map(|host| (format!("n{host}.test"), vec![address(host)])).into();
     file.host.key = if simulation.has_new_key(at) { Key::Modified } else { Key::Unchanged };
-    let Observed { map, config, quorum, links: known_links } = &mut observed;
+    let Observed { map, config, quorum, links: known_links, .. } = &mut observed;
     let quorum = quorum.as_ref().unwrap();
     let has_device = quorum.local.flags.contains(NodeInfoFlags::QDEVICE_REGISTERED)
         && simulation.file(at).device.is_some();
