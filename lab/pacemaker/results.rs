@@ -105,7 +105,10 @@ mod tests {
         results.failed(kind, "standby");
         results.succeeded(kind, "standby", &History::default());
         let table = results.table();
-        assert!(table.contains("| 1000 ms | ConfD, 3 nodes | frozen | 0.00 / 0.00 |"), "{table}");
+        assert!(
+            table.contains("| 1000 ms | ConfD, normal, 3 nodes | frozen | 0.00 / 0.00 |"),
+            "{table}"
+        );
         assert!(!table.contains("standby"), "{table}");
     }
 }
