@@ -53,9 +53,9 @@ impl Contender {
         self
     }
 
-    /// Pins every process to one processor.
-    pub(crate) fn on(self, processor: &'static str) -> Self {
-        Self { processor: Some(processor), ..self }
+    /// Pins every process to one processor, or to none.
+    pub(crate) fn on(self, processor: Option<&'static str>) -> Self {
+        Self { processor, ..self }
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -52,16 +52,32 @@ const NODES: usize = 3;
 /// One call after another in C. Several rows compare quorate with this same loop.
 pub(crate) const C_LOOP: &str = "client rtt 10000";
 
-const SUSTAINED: &str = "Sustained events";
+const NODE_LISTING: [&str; 2] = ["map nodelist 500", "map-nodelist 500"];
+
+const SUSTAINED: [(&str, Placement); 3] = [
+    ("Sustained events on an idle machine", Placement::Idle),
+    ("Sustained events on one core", Placement::OneCore),
+    ("Sustained events beside a busy process", Placement::BesideBusy),
+];
 const EVERY_MILLISECOND: &str = "One message every millisecond";
 const CONFD: &str = "ConfD";
 
 /// The transports, as corosync and as the tables name them.
 const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket", "sockets")];
 
+const CROWDED_LISTING: &str = "cmap by prefix beside 10,000 other keys";
+
+/// What a server and its client have to share.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Placement {
+    Idle,
+    OneCore,
+    BesideBusy,
+}
+
 /// Returns whether `--update` runs and documents a workload.
 pub(crate) fn is_documented(section: &str, title: &str) -> bool {
-    const TITLES: [&str; 12] = [
+    const TITLES: [&str; 13] = [
         "one call, busy-polling",
         "one call, not busy-polling",
         "two joined calls",
@@ -69,13 +85,16 @@ pub(crate) fn is_documented(section: &str, title: &str) -> bool {
         "32 calls in flight from one task",
         "all of cmap",
         "cmap by prefix",
+        CROWDED_LISTING,
         "connect and close",
         "64 B messages",
         "64 KiB messages",
         "own message back",
         "1000 connections",
     ];
-    [SUSTAINED, EVERY_MILLISECOND, CONFD, MEMORY].contains(&section) || TITLES.contains(&title)
+    SUSTAINED.iter().any(|(heading, _)| *heading == section)
+        || [EVERY_MILLISECOND, CONFD, MEMORY].contains(&section)
+        || TITLES.contains(&title)
 }
 
 /// The time from sending a message to receiving it.
@@ -85,9 +104,11 @@ const P99: Metric =
     Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU };
 
 pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
-    bench.section(SUSTAINED);
-    for (transport, name) in TRANSPORT_NAMES {
-        sustained(bench, transport, name)?;
+    for (heading, placement) in SUSTAINED {
+        bench.section(heading);
+        for transport in TRANSPORT_NAMES {
+            sustained(bench, transport, placement)?;
+        }
     }
     bench.section(EVERY_MILLISECOND);
     for (transport, title) in TRANSPORT_NAMES {
@@ -98,6 +119,7 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
         ("socket", "Calls and messages over sockets"),
     ] {
         bench.section(heading);
+        crowded_listing(bench, transport)?;
         let corosync = Host::corosync(transport, 1)?;
         calls(bench, &corosync)?;
         notifications(bench, &corosync)?;
@@ -214,14 +236,28 @@ fn calls(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
         &[TIME],
     )?;
     bench.versus(host, "all of cmap", ["map list 25", "map-list 100"], &[TIME, CPU])?;
-    bench.versus(host, "cmap by prefix", ["map nodelist 500", "map-nodelist 100"], &[TIME, CPU])?;
+    bench.versus(host, "cmap by prefix", NODE_LISTING, &[TIME, CPU])?;
     bench.versus(host, "connect and close", ["client connect 100", "connect 200"], &[TIME, CPU])?;
     let large = ["client connect 100", "connect-1m 100"];
     bench.versus(host, "connect and close, C's buffer size", large, &[TIME])
 }
 
+/// A listing in a map that other programs have filled.
+fn crowded_listing(bench: &mut Bench<'_>, transport: &str) -> Outcome<()> {
+    if !bench.wants(CROWDED_LISTING) {
+        return Ok(());
+    }
+    let host = Host::corosync(transport, 1)?;
+    Contender::new("ours current map-fill 10000").run(bench.programs(), &host)?;
+    bench.versus(&host, CROWDED_LISTING, NODE_LISTING, &[TIME, CPU])
+}
+
 /// Events from a libqb server that sends as fast as it can.
-fn sustained(bench: &mut Bench<'_>, transport: &str, transport_name: &str) -> Outcome<()> {
+fn sustained(
+    bench: &mut Bench<'_>,
+    (transport, transport_name): (&str, &str),
+    placement: Placement,
+) -> Outcome<()> {
     const N: &str = "300000";
     for (service, c, ours) in [
         ("votequorum", "client", "sustained"),
@@ -229,14 +265,29 @@ fn sustained(bench: &mut Bench<'_>, transport: &str, transport_name: &str) -> Ou
         ("cmap", "map", "map-sustained"),
     ] {
         let title = format!("{service} over {transport_name}");
-        if bench.wants(&title) {
-            let flood = bench.programs().path("flood");
-            let (server, _) = Host::server(&flood, &[service, transport, N])?;
-            let lines = [format!("{c} sustained {N}"), format!("{ours} {N}")];
-            bench.versus(&server, &title, [&lines[0], &lines[1]], &[TIME, CPU])?;
+        if !bench.wants(&title) {
+            continue;
         }
+        let flood = bench.programs().path("flood");
+        let (server, _) = Host::server(&flood, &[service, transport, N])?;
+        let processor = (placement == Placement::OneCore).then_some("0");
+        processor.map(|processor| server.run_on(processor)).transpose()?;
+        let _busy = (placement == Placement::BesideBusy).then(|| keep_busy(&server)).transpose()?;
+        let pair = |runtime: &str| {
+            [format!("{c} sustained {N}"), format!("ours {runtime} {ours} {N}")]
+                .map(|line| Contender::new(line).on(processor))
+        };
+        bench.compare(&server, &title, pair, &[TIME, CPU])?;
     }
     Ok(())
+}
+
+/// Starts a process that keeps the second processor busy, or the only one.
+fn keep_busy(host: &Host) -> Outcome<Background> {
+    let processor = if available_parallelism()?.get() > 1 { "1" } else { "0" };
+    let mut busy = host.command("taskset");
+    busy.args(["--cpu-list", processor, "sh", "-c", "while [ -d /proc/$PPID ]; do :; done"]);
+    Background::start(busy)
 }
 
 fn notifications(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
@@ -386,13 +437,11 @@ fn placement(bench: &mut Bench<'_>) -> Outcome<()> {
     {
         let pair = |runtime: &str| {
             [C.into(), format!("ours {runtime} rtt-parking 20000")]
-                .map(|line| Contender::new(line).on(processor))
+                .map(|line| Contender::new(line).on(Some(processor)))
         };
         bench.compare(&host, title, pair, &[TIME])?;
     }
     let host = Host::corosync("shm", 1)?;
-    let mut busy = host.command("taskset");
-    busy.args(["--cpu-list", "1", "sh", "-c", "while [ -d /proc/$PPID ]; do :; done"]);
-    let _busy = Background::start(busy)?;
+    let _busy = keep_busy(&host)?;
     bench.versus(&host, "one call, one core busy", [C, "rtt 20000"], &[TIME])
 }

@@ -30,7 +30,7 @@ pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 const USAGE: &str = "usage: ours multi|multi-main|current|current-main CASE
 cases: rtt|rtt-parking|rtt-bare|pairs|pipeline|buffered|connect|connect-1m|stream|latency N
        sustained|group-sustained|map-sustained N
-       map-get|map-pipeline|map-list|map-nodelist N
+       map-get|map-pipeline|map-fill|map-list|map-nodelist N
        drain|tracked|group-drain N ROUNDS
        group-echo|group-send N SIZE
        group-flood N SIZE MEMBERS TOTAL TASKS
@@ -86,6 +86,7 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("tracked", &[n, rounds]) => tracked::tracked(&votes, n, rounds).await,
         ("map-get", &[n]) => maps::get(&map, n).await,
         ("map-pipeline", &[n]) => maps::pipeline(&map, n).await,
+        ("map-fill", &[n]) => maps::fill(&map, n).await,
         ("map-list", &[n]) => maps::list(&map, "", n).await,
         ("map-nodelist", &[n]) => maps::list(&map, "nodelist.", n).await,
         ("latency", &[n]) => groups::latency(n).await,

@@ -47,6 +47,18 @@ pub(crate) async fn pipeline(builder: &Builder, n: u64) -> Outcome<Value> {
     Ok(meter.line(each * IN_FLIGHT))
 }
 
+/// Sets N keys that corosync does not use.
+pub(crate) async fn fill(builder: &Builder, n: u64) -> Outcome<Value> {
+    let client = builder.connect().await?;
+    let mut meter = Meter::new();
+    meter.start();
+    for number in 0..n {
+        client.set(format!("bench.other.{number}"), number).await?;
+    }
+    meter.stop();
+    Ok(meter.line(n))
+}
+
 /// The keys that start with `prefix`, and their values, N times.
 pub(crate) async fn list(builder: &Builder, prefix: &str, n: u64) -> Outcome<Value> {
     let client = builder.connect().await?;
