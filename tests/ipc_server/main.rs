@@ -6,6 +6,7 @@ mod connecting;
 mod datagrams;
 mod faults;
 mod files;
+mod floods;
 mod messages;
 mod rings;
 mod sparse;

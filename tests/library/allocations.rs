@@ -31,6 +31,9 @@ const RUNTIME: u64 = 1;
 /// The two queues between driver and reader double with the size of a burst, up to 1024 events.
 const QUEUES: u64 = 2 * 10;
 
+/// A flood has at least 32 events. tokio allocates to register its timer, and then the socket again.
+const FLOODS: u64 = 2 * MANY as u64 / 32;
+
 /// The nodes in each notification. More would make the same allocation larger.
 const NODES: u32 = 16;
 
@@ -78,7 +81,7 @@ fn a_notification_allocates_its_nodes(bed: &Testbed) {
     runtime.block_on(take(&mut track, WARM_UP));
     notify(bed, MANY);
     let counted = measure(|| runtime.block_on(take(&mut track, MANY))).count_total;
-    assert!(counted <= u64::from(MANY) + QUEUES + RUNTIME, "{counted} of {MANY}");
+    assert!(counted <= u64::from(MANY) + QUEUES + FLOODS + RUNTIME, "{counted} of {MANY}");
     assert_idle(&runtime, &mut track);
 }
 

@@ -2,9 +2,8 @@
 //!
 //! # What saves time
 //!
-//! - **Sustained events** are read from shared memory without system calls. The reader busy-polls
-//!   for 4 µs instead of parking. This spares the daemon a wake-up, but keeps a core busy for as
-//!   long as the stream is that fast.
+//! - **Sustained events** are received in batches, on a timer, so the daemon wakes nobody. Over
+//!   shared memory, a batch takes about as many system calls as a lone event.
 //! - **Busy-polling** for a reply saves one of the two wake-ups of a round trip. It needs a free
 //!   core for the daemon. When fewer than two polls in three succeed, only one call in 64
 //!   busy-polls.

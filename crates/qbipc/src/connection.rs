@@ -1,6 +1,7 @@
 //! A client's connection, with raw access to its three channels.
 
 use std::future::poll_fn;
+use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::task::{Context, Poll};
 
@@ -321,7 +322,7 @@ impl Connection {
     }
 }
 
-/// Readiness hints for the engine. They make no system call.
+/// Readiness, for the engine.
 #[cfg_attr(test, expect(dead_code, reason = "the engine runs on a script"))]
 impl Connection {
     /// Whether [`pop_response`](Self::pop_response) may find a response. Over sockets, calling it
@@ -334,10 +335,26 @@ impl Connection {
         }
     }
 
-    /// Whether an event seems to be waiting.
+    /// Whether an event seems to be waiting. Makes no system call.
     #[inline]
     pub(crate) fn has_event(&self) -> bool {
         self.transport.has_event()
+    }
+
+    /// Stops events from waking a thread. [`poll_rung`](Self::poll_rung) then fails.
+    pub(crate) fn deregister_events(&mut self) {
+        match &mut self.transport {
+            Transport::Shm(_) => self.setup.deregister(),
+            Transport::Socket(sockets) => sockets.event_socket_mut().deregister(),
+        }
+    }
+
+    /// Undoes [`deregister_events`](Self::deregister_events), in the current runtime.
+    pub(crate) fn register_events(&mut self) -> io::Result<()> {
+        match &mut self.transport {
+            Transport::Shm(_) => self.setup.register(),
+            Transport::Socket(sockets) => sockets.event_socket_mut().register(),
+        }
     }
 }
 

@@ -12,6 +12,7 @@ pub(crate) use tokio::time::{Instant, Sleep, sleep};
 
 #[cfg(test)]
 pub(crate) use crate::tests::script::{Connection, connect};
+pub(crate) use crate::timer::Timer;
 #[cfg(not(test))]
 pub(crate) use crate::{Connection, connect::connect};
 

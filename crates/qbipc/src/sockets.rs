@@ -8,6 +8,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net as unix;
 use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use rustix::io::Errno;
@@ -29,21 +30,46 @@ const MAX_READS: usize = 256;
 /// tokio's own socket types clear their readiness only when an operation on them would block. Here
 /// readiness also announces messages in shared memory, so it is cleared through [`AsyncFd`].
 #[derive(Debug)]
-pub(crate) struct Socket<T: AsRawFd>(AsyncFd<T>);
+pub(crate) struct Socket<T: AsRawFd> {
+    socket: Arc<T>,
+    /// `None` after [`deregister`](Self::deregister).
+    registration: Option<AsyncFd<Arc<T>>>,
+}
 
 pub(crate) type UnixStream = Socket<unix::UnixStream>;
 pub(crate) type UnixDatagram = Socket<unix::UnixDatagram>;
 
 impl<T: AsRawFd + Into<OwnedFd>> Socket<T> {
     /// Registers a non-blocking socket with the current runtime.
-    #[expect(clippy::allow_attributes, reason = "older versions of tokio do not deprecate it")]
-    #[allow(
-        deprecated,
-        reason = "it is sound if `T` owns its descriptor, and `register` is unsafe"
-    )]
     pub(crate) fn from_std(socket: T) -> io::Result<Self> {
-        AsyncFd::new(socket).map(Self)
+        let mut socket = Self { socket: Arc::new(socket), registration: None };
+        socket.register()?;
+        Ok(socket)
     }
+
+    /// Undoes [`deregister`](Self::deregister), in the current runtime.
+    pub(crate) fn register(&mut self) -> io::Result<()> {
+        self.registration = Some(register(Arc::clone(&self.socket))?);
+        Ok(())
+    }
+
+    /// Takes the socket out of epoll, so that its peer wakes no thread. Waiting for it then fails.
+    pub(crate) fn deregister(&mut self) {
+        self.registration = None;
+    }
+}
+
+impl<T: AsRawFd> Socket<T> {
+    fn registration(&self) -> io::Result<&AsyncFd<Arc<T>>> {
+        self.registration.as_ref().ok_or_else(|| io::Error::other("the socket is not registered"))
+    }
+}
+
+/// Registers a non-blocking descriptor, which `owner` has to keep open, with the current runtime.
+#[expect(clippy::allow_attributes, reason = "older versions of tokio do not deprecate it")]
+#[allow(deprecated, reason = "it is sound if `T` owns its descriptor, and `register` is unsafe")]
+pub(crate) fn register<T: AsRawFd>(owner: T) -> io::Result<AsyncFd<T>> {
+    AsyncFd::new(owner)
 }
 
 // As for tokio's own sockets. The public types that hold a socket have promised both.
@@ -52,13 +78,13 @@ impl<T: AsRawFd + RefUnwindSafe> RefUnwindSafe for Socket<T> {}
 
 impl<T: AsFd + AsRawFd> AsFd for Socket<T> {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.0.get_ref().as_fd()
+        self.socket.as_fd()
     }
 }
 
 impl<T: AsRawFd> AsRawFd for Socket<T> {
     fn as_raw_fd(&self) -> RawFd {
-        self.0.as_raw_fd()
+        self.socket.as_raw_fd()
     }
 }
 
@@ -73,7 +99,7 @@ pub struct PeerCredentials {
 impl PeerCredentials {
     pub(crate) fn of(socket: &UnixStream) -> io::Result<Self> {
         // tokio reads credentials only from its own type, and rustix cannot represent a pid of 0.
-        let duplicate = socket.0.get_ref().try_clone()?;
+        let duplicate = socket.socket.try_clone()?;
         Self::of_tokio(&tokio::net::UnixStream::from_std(duplicate)?)
     }
 
@@ -145,8 +171,8 @@ impl NotifyBytes {
 
 pub(crate) async fn write_all(setup: &UnixStream, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
-        let written =
-            setup.0.async_io(Interest::WRITABLE, |mut socket| socket.write(bytes)).await?;
+        let write = |socket: &Arc<unix::UnixStream>| socket.as_ref().write(bytes);
+        let written = setup.registration()?.async_io(Interest::WRITABLE, write).await?;
         bytes = bytes.get(written..).unwrap_or_default();
     }
     Ok(())
@@ -156,7 +182,8 @@ pub(crate) async fn read_exactly(setup: &UnixStream, len: usize) -> io::Result<V
     let mut bytes = vec![0; len];
     let mut filled = 0;
     while let Some(rest) = bytes.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-        match setup.0.async_io(Interest::READABLE, |mut socket| socket.read(rest)).await? {
+        let read = |socket: &Arc<unix::UnixStream>| socket.as_ref().read(rest);
+        match setup.registration()?.async_io(Interest::READABLE, read).await? {
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),
             read => filled += read,
         }
@@ -177,7 +204,7 @@ pub(crate) fn handshake_failed(address: &str, source: io::Error) -> ConnectError
 
 /// Drains notification bytes, and returns whether the socket was readable. Fails at end of stream.
 pub(crate) fn poll_bytes(setup: &UnixStream, cx: &mut Context<'_>) -> Result<bool, ChannelError> {
-    let Poll::Ready(ready) = setup.0.poll_read_ready(cx) else { return Ok(false) };
+    let Poll::Ready(ready) = setup.registration()?.poll_read_ready(cx) else { return Ok(false) };
     let mut ready = ready?;
     if take_bytes(setup.as_fd())? == MoreBytes::No {
         ready.clear_ready();
@@ -226,7 +253,7 @@ pub(crate) fn stream_writable(
     socket: &UnixStream,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    take_readiness(socket.0.poll_write_ready(cx))
+    take_readiness(socket.registration()?.poll_write_ready(cx))
 }
 
 /// Returns whether the socket became readable, and clears that readiness.
@@ -234,7 +261,7 @@ pub(crate) fn datagram_readable(
     socket: &UnixDatagram,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    take_readiness(socket.0.poll_read_ready(cx))
+    take_readiness(socket.registration()?.poll_read_ready(cx))
 }
 
 /// Returns whether the socket became writable, and clears that readiness.
@@ -242,7 +269,7 @@ pub(crate) fn datagram_writable(
     socket: &UnixDatagram,
     cx: &mut Context<'_>,
 ) -> Result<bool, ChannelError> {
-    take_readiness(socket.0.poll_write_ready(cx))
+    take_readiness(socket.registration()?.poll_write_ready(cx))
 }
 
 /// Returns whether a socket is ready, and if so makes tokio wait for the kernel's next signal.

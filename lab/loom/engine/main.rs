@@ -31,7 +31,7 @@ use bytes::Bytes;
 use loom::thread;
 use qbipc::{Rung, SocketNamespace};
 use quorate_codec::Reconnect;
-use quorate_models::qb::session::service::{Made, Reply, Request, Topic, What};
+use quorate_models::qb::session::service::{Made, Reply, Request, Topic, What, id};
 use quorate_models::qb::session::variant::{Keyed, Plain, Tracked, Variant};
 use tokio::runtime::{Builder, Runtime};
 
@@ -39,7 +39,7 @@ use crate::daemon::Daemon;
 use crate::engine::{Begin, Client, Error, Item, Reader};
 use crate::error::{ChannelError, ConnectError, TransmitError};
 use crate::options::ConnectOptions;
-use crate::runtime::block_on;
+use crate::runtime::{TICKS, block_on};
 use crate::script::{Attempt, Port, Wire};
 use quorate_tests::thorough::is_thorough;
 
@@ -49,8 +49,9 @@ const FIRST_ORDERS: usize = 1_000;
 /// Goes through the orders in which threads are interrupted `preemptions` times where they do not wait,
 /// unless `LOOM_MAX_PREEMPTIONS` has another number. Each more takes ten times as long.
 fn explore(preemptions: usize, test: impl Fn() + Send + Sync + 'static) {
-    // The engine asks which runtime it is in. It makes no use of it.
-    let runtime: Runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    // The engine asks which runtime it is in. It uses only its clock.
+    let mut builder = Builder::new_current_thread();
+    let runtime: Runtime = builder.enable_all().start_paused(true).build().unwrap();
     let _entered = runtime.enter();
     let mut model = loom::model::Builder::new();
     model.preemption_bound.get_or_insert(preemptions);
@@ -412,7 +413,6 @@ fn a_reader_that_receives_and_is_cancelled_strands_nobody() {
     });
 }
 
-/// The driver may stand by after each event, and no timer ends that here.
 #[test]
 fn a_reader_that_has_received_by_itself_is_woken_and_answered() {
     explore(2, || {
@@ -429,6 +429,79 @@ fn a_reader_that_has_received_by_itself_is_woken_and_answered() {
         assert!(matches!(block_on(reader.next()), Some(Ok(Item::Event(_)))));
         assert_eq!(call(&client, 1).unwrap().number, 1);
         telling.join().unwrap();
+        drop((reader, client));
+    });
+}
+
+/// Returns a client whose driver detects a flood in its next round.
+fn before_a_flood(wire: &Wire) -> (Client<Made<Plain>>, Reader<Made<Plain>>) {
+    let client = connect::<Plain>(&Port::accepting(wire));
+    loom::stop_exploring();
+    let mut reader = block_on(client.subscribe(Topic::Follow, Begin::Now)).unwrap();
+    // The first burst outlasts the echoes of the request, and starts the measurement.
+    for (events, rings) in [(1100, true), (64, false)] {
+        wire.with(|state| (0..events).for_each(|_| state.event(id::ADDED + 1, 1, 1)));
+        reader.try_take_all().unwrap();
+        let polls = wire.with(|state| state.polls);
+        if rings {
+            wire.ring();
+            while wire.with(|state| state.polls) < polls + 2 {
+                thread::yield_now();
+            }
+        }
+    }
+    loom::explore();
+    (client, reader)
+}
+
+/// Runs `test` in every order, and checks that some had a flood.
+fn explore_floods(test: impl Fn(&Wire) + Send + Sync + 'static) {
+    let floods = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&floods);
+    explore(2, move || {
+        let wire = Wire::served();
+        test(&wire);
+        count.fetch_add(wire.with(|state| state.deregistrations), Ordering::Relaxed);
+    });
+    assert_ne!(floods.load(Ordering::Relaxed), 0);
+}
+
+#[test]
+fn events_and_the_end_arrive_as_a_flood_begins_and_ends() {
+    explore_floods(|wire| {
+        let (client, mut reader) = before_a_flood(wire);
+        let daemon = wire.clone();
+        let telling = thread::spawn(move || {
+            daemon.tell(1, 1);
+            daemon.tell(1, 2);
+        });
+        for _ in 0..2 {
+            assert!(matches!(block_on(reader.next()), Some(Ok(Item::Event(_)))));
+        }
+        wire.end();
+        assert!(block_on(reader.next()).unwrap().unwrap_err().is_closed());
+        telling.join().unwrap();
+        drop((reader, client));
+    });
+}
+
+#[test]
+fn a_call_in_a_flood_needs_no_tick() {
+    TICKS.set(false);
+    explore_floods(|wire| {
+        let (client, reader) = before_a_flood(wire);
+        wire.ring();
+        while wire.with(|state| state.registered) {
+            thread::yield_now();
+        }
+        wire.with(|state| state.serves = false);
+        let daemon = wire.clone();
+        let answering = thread::spawn(move || {
+            let (id, [number, _]) = block_on(poll_fn(|cx| daemon.poll_request(cx))).unwrap();
+            daemon.reply(id, quorate_codec::qb::CsError::Ok, number);
+        });
+        assert_eq!(call(&client, 1).unwrap().number, 1);
+        answering.join().unwrap();
         drop((reader, client));
     });
 }

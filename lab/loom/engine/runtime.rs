@@ -1,5 +1,6 @@
 //! In the place of `src/runtime.rs`: loom's locks and threads, and time that does not pass.
 
+use std::cell::Cell;
 use std::future::Future;
 use std::io;
 use std::pin::{Pin, pin};
@@ -66,6 +67,29 @@ impl Future for Sleep {
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<()> {
         if self.over { Poll::Ready(()) } else { Poll::Pending }
+    }
+}
+
+thread_local! {
+    /// Whether a [`Timer`] expires at once; otherwise it never does.
+    pub(crate) static TICKS: Cell<bool> = const { Cell::new(true) };
+}
+
+#[derive(Debug)]
+pub(crate) struct Timer;
+
+#[expect(clippy::unnecessary_wraps, clippy::unused_self, reason = "it mirrors the library's")]
+impl Timer {
+    pub(crate) fn new() -> io::Result<Self> {
+        Ok(Self)
+    }
+
+    pub(crate) fn start(&self, _: Duration) -> io::Result<()> {
+        Ok(())
+    }
+
+    pub(crate) fn poll_expired(&self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if TICKS.get() { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 }
 

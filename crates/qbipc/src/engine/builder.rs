@@ -187,8 +187,6 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// A reply typically arrives within 5 us, and parking and waking a task takes several times
     /// that. A call spins only if no other is in flight, backs off when spinning does not pay, and
     /// never spins on a single processor.
-    ///
-    /// A reader spins for up to 4 us of this time, as long as its events arrive that fast.
     #[must_use]
     pub fn spin(mut self, at_most: Duration) -> Self {
         self.settings.spin = at_most;

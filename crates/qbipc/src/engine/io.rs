@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::num::NonZeroU8;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bytes::BytesMut;
@@ -14,6 +14,7 @@ use quorate_codec::qb::session::{Limits, LossReason, Session, Window};
 
 use super::lifecycle::CloseReason;
 use super::linger::{Closing, Flush};
+use super::moderation::Moderation;
 use crate::runtime::Connection;
 use crate::{ChannelError, Rung, TransmitError};
 
@@ -26,7 +27,7 @@ pub(super) const MAX_BYTES: u64 = 1024 * 1024;
 /// More bytes than any ring or socket holds. Bounds draining against a daemon that keeps sending.
 pub(super) const DRAIN_LIMIT: u64 = 2 * MAX_MSG_SIZE as u64;
 
-/// The most events that readers receive before the driver has to read their notification bytes. libqb
+/// The most events that are received before the driver has to read their notification bytes. libqb
 /// sends the bytes it owes from a buffer of at least 12328 bytes, without checking their number.
 const MAX_UNPOLLED: usize = 4096;
 
@@ -72,6 +73,7 @@ pub(super) struct Link {
     received: u64,
     /// Events received since the sockets were last polled.
     unpolled: usize,
+    moderation: Moderation,
     batched: usize,
     /// Set if the last connection was closed while the daemon may not have read a one-way request.
     flush: Option<Flush>,
@@ -131,6 +133,7 @@ impl Link {
     ) -> Option<Closing> {
         let may_have_unread = self.may_have_unread();
         let mut connection = self.connection.take()?;
+        self.moderation = Moderation::default();
         // A server in this process ends with it, and may even need the runtime that would wait.
         let needs_flush = may_have_unread && !connection.is_in_process();
         // An error no longer matters.
@@ -161,11 +164,30 @@ impl Link {
         self.flush.take()
     }
 
-    /// Waits until a message may have arrived.
-    pub(super) fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ChannelError>> {
-        let Some(connection) = &self.connection else { return Poll::Pending };
+    /// Waits until a message may have arrived. If events `may_wait`, that includes the rest of a
+    /// flood's tick.
+    pub(super) fn poll_ready(
+        &mut self,
+        cx: &mut Context<'_>,
+        may_wait: bool,
+        now: Instant,
+    ) -> Poll<Result<(), ChannelError>> {
+        let Some(connection) = &mut self.connection else { return Poll::Pending };
+        if self.moderation.is_active() && self.unpolled >= MAX_UNPOLLED {
+            self.unpolled = 0;
+            connection.drain_wakeups()?;
+        }
+        if ready!(self.moderation.poll_tick(cx, connection, may_wait, now))? {
+            self.events_announced = true;
+            return Poll::Ready(Ok(()));
+        }
         self.unpolled = 0;
         connection.poll_rung(cx).map_ok(|rung| self.events_announced |= rung == Rung::Any)
+    }
+
+    /// Returns whether the driver waits for the tick of a flood, and not for the daemon.
+    pub(super) fn is_moderated(&self) -> bool {
+        self.moderation.is_active()
     }
 
     /// Replaces [`poll_ready`](Self::poll_ready) for callers that do not wait.
@@ -243,6 +265,7 @@ impl Link {
             events_announced,
             received,
             unpolled,
+            moderation,
             ..
         } = self
         else {
@@ -270,6 +293,7 @@ impl Link {
             }
             *received += len as u64;
             *unpolled = unpolled.saturating_add(1);
+            moderation.record_event();
             if *received >= limit {
                 break;
             }
@@ -284,7 +308,7 @@ impl Link {
         let mut transmit = connection.transmit();
         while session.queued() > 0 {
             match session.transmit(request, |head, body| transmit.push(head, body)) {
-                Ok(true) => {}
+                Ok(true) => self.moderation.record_request(),
                 Ok(false) | Err(TransmitError::Busy) => break,
                 Err(TransmitError::Channel(error)) => return Err(error.into()),
                 Err(error) => return Err(ChannelError::from(io::Error::other(error)).into()),
@@ -317,6 +341,7 @@ impl Link {
             return Ok(Staged::No);
         }
         session.passed(request);
+        self.moderation.record_request();
         *batched += (head.len() + body.len()).max(MIN_REQUEST_COST);
         if *batched >= BATCH_BYTES {
             *batched = 0;

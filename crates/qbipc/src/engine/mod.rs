@@ -137,6 +137,7 @@ mod hint;
 mod io;
 mod lifecycle;
 mod linger;
+mod moderation;
 mod observer;
 mod reader;
 mod shared;

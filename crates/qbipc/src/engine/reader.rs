@@ -14,7 +14,6 @@ use super::Error;
 use super::call::Call;
 use super::io::{DRAIN_LIMIT, MAX_EVENTS};
 use super::shared::Handle;
-use super::spin::Spin;
 use super::state::Operation;
 use crate::runtime::Arc;
 
@@ -214,7 +213,6 @@ impl<S: Service> Reader<S> {
     fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Item<S::Event>, Error>>> {
         let budget = ready!(coop::poll_proceed(cx));
         if self.is_exhausted() {
-            self.spin();
             let (shared, events) = (self.handle.shared(), self.refill);
             // Cloning or dropping a waker can run user code, so both happen outside the lock.
             let mut waker = Some(cx.waker().clone());
@@ -225,18 +223,6 @@ impl<S: Service> Reader<S> {
         }
         budget.made_progress();
         Poll::Ready(self.next_in_batch())
-    }
-
-    /// Spins for the next events of a fast stream instead of parking, because each wake-up costs
-    /// the daemon time. It does not poll the connection meanwhile, which would contend for the
-    /// cache lines that the daemon writes.
-    fn spin(&self) {
-        let shared = self.handle.shared();
-        let Some(until) = shared.lock().start_event_spin(self.id) else { return };
-        while !Spin::has_expired(until) {
-            std::hint::spin_loop();
-        }
-        shared.lock().end_event_spin(self.id);
     }
 
     /// Receives pending messages. Returns whether there are more.

@@ -19,9 +19,6 @@ const MAX_CONSECUTIVE_POLLS: u32 = 32;
 /// That spans the single calls between the batches of a cmap listing.
 const SKIPPED_POLLS: u32 = 4;
 
-/// How long a reader spins: about what parking and waking cost. Slower streams gain nothing.
-const EVENT_SPIN: Duration = Duration::from_micros(4);
-
 /// Decides whether, and for how long, a call busy-polls for its reply before it parks.
 #[derive(Debug)]
 pub(super) struct Spin {
@@ -43,11 +40,6 @@ impl Spin {
             std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1)
         });
         Self::with_limit(if *IS_SINGLE_CPU { Duration::ZERO } else { limit })
-    }
-
-    /// Returns the policy for readers. It starts without credit, because events are usually rare.
-    pub(super) fn for_events(&self) -> Self {
-        Self { credit: 0, ..Self::with_limit(self.limit.min(EVENT_SPIN)) }
     }
 
     fn with_limit(limit: Duration) -> Self {

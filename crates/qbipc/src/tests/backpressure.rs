@@ -150,60 +150,12 @@ async fn a_client_is_idle_after_a_flood_whether_or_not_it_was_read() {
     }
 }
 
-/// A client whose driver stands by, because its reader has received an event by itself.
-async fn standing_by(wire: &Wire) -> (Client<Made<Tracked>>, Reader<Made<Tracked>>) {
-    let client = connect::<Tracked>(wire).await.with_timeout(None);
-    let mut reader = follow(&client).await;
-    sleep(60 * SECOND).await;
-    let polls = wire.with(|state| state.polls);
-    flood(wire, 1);
-    read_all(&mut reader, 1).await;
-    settle().await;
-    assert_eq!(wire.with(|state| state.polls), polls, "the driver stands by");
-    (client, reader)
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_task_that_parks_recalls_the_driver() {
-    for calls in [true, false] {
-        let wire = Wire::served();
-        let (client, mut reader) = standing_by(&wire).await;
-        wire.with(|state| state.serves = false);
-        let before = Instant::now();
-        let parked = spawn(async move {
-            match calls {
-                true => assert_eq!(get(&client, 1).await.unwrap().number, 1),
-                false => read_all(&mut reader, 1).await,
-            }
-        });
-        settle().await;
-        if calls {
-            wire.serve();
-        } else {
-            flood(&wire, 1);
-        }
-        parked.await.unwrap();
-        assert_eq!(before.elapsed(), Duration::ZERO);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_driver_steps_in_for_a_reader_that_stops_and_is_then_idle() {
-    let wire = Wire::served();
-    let (_client, _reader) = standing_by(&wire).await;
-    flood(&wire, 100);
-    sleep(TICK).await;
-    assert_eq!(waiting(&wire), 0);
-    let polls = wire.with(|state| state.polls);
-    sleep(3600 * SECOND).await;
-    assert_eq!(wire.with(|state| state.polls), polls);
-}
-
 /// The clock is paused, so no timer does it.
 #[tokio::test(start_paused = true)]
 async fn notification_bytes_are_read_while_a_reader_receives() {
     let wire = Wire::served();
-    let (_client, mut reader) = standing_by(&wire).await;
+    let client = connect::<Tracked>(&wire).await.with_timeout(None);
+    let mut reader = follow(&client).await;
     for _ in 0..3 {
         let polls = wire.with(|state| state.polls);
         flood(&wire, 10_000);

@@ -7,6 +7,7 @@ mod deadlines;
 mod descriptor;
 mod ending;
 mod errors;
+mod floods;
 mod flow;
 mod limits;
 mod linger;

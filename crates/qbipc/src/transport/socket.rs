@@ -92,6 +92,10 @@ impl SocketTransport {
         &self.event
     }
 
+    pub(crate) fn event_socket_mut(&mut self) -> &mut UnixDatagram {
+        &mut self.event
+    }
+
     pub(crate) fn send(&mut self, head: &[u8], body: &[u8]) -> Result<(), TransmitError> {
         let (len, most) = (head.len().saturating_add(body.len()), self.largest_request);
         if u32::try_from(len).map_or(true, |len| len > most) {

@@ -87,6 +87,19 @@ impl Connection {
         self.wire.with(|state| !state.events.is_empty())
     }
 
+    pub(crate) fn deregister_events(&mut self) {
+        self.wire.with(|state| {
+            state.registered = false;
+            state.deregistrations += 1;
+        });
+    }
+
+    #[expect(clippy::unnecessary_wraps, reason = "the real one can fail")]
+    pub(crate) fn register_events(&mut self) -> std::io::Result<()> {
+        self.wire.with(|state| state.registered = true);
+        Ok(())
+    }
+
     pub(crate) fn drain_wakeups(&mut self) -> Result<(), ChannelError> {
         self.wire.with(|state| {
             state.backlogs.push(state.events.len());

@@ -51,6 +51,10 @@ pub(crate) struct State {
     pub(crate) spurious_rings: usize,
     /// Whether receiving fails.
     pub(crate) corrupt: bool,
+    /// Whether a ring wakes the client.
+    pub(crate) registered: bool,
+    /// How often that was turned off.
+    pub(crate) deregistrations: usize,
     rung: bool,
     client: Option<Waker>,
     daemon: Option<Waker>,
@@ -74,6 +78,8 @@ impl Wire {
             backlogs: Vec::new(),
             spurious_rings: 0,
             corrupt: false,
+            registered: true,
+            deregistrations: 0,
             rung: false,
             client: None,
             daemon: None,
@@ -175,7 +181,7 @@ impl Wire {
     pub(crate) fn ring(&self) {
         let waker = self.with(|state| {
             state.rung = true;
-            state.client.take()
+            state.client.take().filter(|_| state.registered)
         });
         waker.into_iter().for_each(Waker::wake);
     }
@@ -192,6 +198,7 @@ impl Wire {
     pub(super) fn poll_rung(&self, cx: &Context<'_>) -> Poll<Result<Rung, ChannelError>> {
         let mut waker = Some(cx.waker().clone());
         self.with(|state| {
+            assert!(state.registered, "waiting for a socket that is not registered");
             state.polls += 1;
             if state.ended {
                 return Poll::Ready(Err(ChannelError::Closed));

@@ -1,0 +1,96 @@
+//! Moderates the driver's wake-ups in a flood of events, as a network driver does its interrupts.
+//!
+//! A client that is faster than its daemon sleeps after nearly every event, and waking it costs both
+//! sides more than the event does. So in a flood, the driver takes the socket that announces events
+//! out of epoll, and receives on a timer until the flood ends.
+
+use std::io;
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
+
+use crate::runtime::{Connection, Timer};
+
+/// How long events accumulate in a flood.
+const TICK: Duration = Duration::from_micros(100);
+
+/// A flood begins with this many events in [`ENTRY_TIME`].
+const ENTRY_EVENTS: i32 = 32;
+const ENTRY_TIME: Duration = Duration::from_micros(500);
+
+/// A flood ends with a tick that finds fewer events than this.
+const MIN_PER_TICK: i32 = 4;
+
+/// This many events after a request are no sign of a flood. They may be its effect, and the sender
+/// may wait for them before it goes on.
+const ECHOES: i32 = 1024;
+
+#[derive(Debug, Default)]
+pub(super) struct Moderation {
+    /// The events since `since`, or in a flood since the last tick. Negative after a request.
+    events: i32,
+    since: Option<Instant>,
+    /// Set in a flood, while no event wakes the driver.
+    timer: Option<Timer>,
+}
+
+impl Moderation {
+    /// Returns whether the driver waits for a tick, and not for the daemon.
+    pub(super) fn is_active(&self) -> bool {
+        self.timer.is_some()
+    }
+
+    #[inline]
+    pub(super) fn record_event(&mut self) {
+        self.events = self.events.saturating_add(1);
+    }
+
+    #[inline]
+    pub(super) fn record_request(&mut self) {
+        self.events = -ECHOES;
+    }
+
+    /// Waits for the next tick of a flood. Returns `false` at once if there is no flood, or unless
+    /// events `may_wait`. The caller then has to wait on the connection.
+    pub(super) fn poll_tick(
+        &mut self,
+        cx: &mut Context<'_>,
+        connection: &mut Connection,
+        may_wait: bool,
+        now: Instant,
+    ) -> Poll<io::Result<bool>> {
+        if !self.is_active() && may_wait && self.is_flood_beginning(now) {
+            self.begin(connection);
+        }
+        let Some(timer) = &self.timer else { return Poll::Ready(Ok(false)) };
+        if may_wait {
+            ready!(timer.poll_expired(cx))?;
+            if self.events >= MIN_PER_TICK && timer.start(TICK).is_ok() {
+                self.events = 0;
+                return Poll::Ready(Ok(true));
+            }
+        }
+        self.timer = None;
+        // epoll then reports whatever has arrived meanwhile, including the end of the connection.
+        connection.register_events()?;
+        Poll::Ready(Ok(false))
+    }
+
+    fn is_flood_beginning(&mut self, now: Instant) -> bool {
+        if self.events < ENTRY_EVENTS {
+            return false;
+        }
+        let limit = ENTRY_TIME * (self.events / ENTRY_EVENTS).unsigned_abs();
+        self.events = 0;
+        self.since.replace(now).is_some_and(|since| now.duration_since(since) < limit)
+    }
+
+    /// Without a timer, as when descriptors have run out, each event goes on waking the driver.
+    fn begin(&mut self, connection: &mut Connection) {
+        self.timer = Timer::new().ok().filter(|timer| timer.start(TICK).is_ok());
+        if self.is_active() {
+            connection.deregister_events();
+            // No tick has preceded the first.
+            self.events = MIN_PER_TICK;
+        }
+    }
+}
