@@ -350,7 +350,7 @@ impl Consequences {
     fn only_added_nodes_can_split(&self, bounds: &Bounds<'_>, old: &Rules, new: &Rules) -> bool {
         let Bounds { before, after, .. } = bounds;
         let only_adds =
-            !self.added.is_empty() && self.removed.is_empty() && self.unlisted.is_empty();
+            !self.added.is_empty() && self.absent().is_empty() && self.unlisted.is_empty();
         let all: Vec<_> = new.votes.keys().copied().collect();
         only_adds
             && self.split == Split::Later

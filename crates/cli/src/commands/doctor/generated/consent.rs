@@ -71,12 +71,16 @@ fn reload_needs_consent_if_the_key_file_may_have_been_replaced() {
 
 #[test]
 fn added_node_needs_consent_if_the_file_still_allows_a_split_after_it_has_joined() {
-    for option in ["two_node", "expected=1"] {
-        let simulation = after(&format!("nodes 1 2; start 1 2; write 1,2: nodes 1 2 3 {option}"));
+    for history in [
+        "nodes 1 2; start 1 2; write 1,2: nodes 1 2 3 two_node",
+        "nodes 1 2; start 1 2; write 1,2: nodes 1 2 3 expected=1",
+        "nodes 1 2 3 tracking; start 1 2 3; stop 3; write 1,2: nodes 1 2 3 4 tracking",
+    ] {
+        let simulation = after(history);
         let (observed, file) = observe_with_file(&simulation, 1);
         let running = (&observed).into();
         let change = Change::Reload(Some(&file), &Edit::None);
-        assert!(predict(running, change).needs_consent(running, change), "{option}");
+        assert!(predict(running, change).needs_consent(running, change), "{history}");
     }
 }
 
