@@ -438,7 +438,7 @@ fn before_a_flood(wire: &Wire) -> (Client<Made<Plain>>, Reader<Made<Plain>>) {
     let client = connect::<Plain>(&Port::accepting(wire));
     loom::stop_exploring();
     let mut reader = block_on(client.subscribe(Topic::Follow, Begin::Now)).unwrap();
-    // The first burst outlasts the echoes of the request, and starts the measurement.
+    // The first burst outlasts the backoff after the request, and starts the measurement.
     for (events, rings) in [(1100, true), (64, false)] {
         wire.with(|state| (0..events).for_each(|_| state.event(id::ADDED + 1, 1, 1)));
         reader.try_take_all().unwrap();

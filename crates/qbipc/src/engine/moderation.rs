@@ -18,19 +18,21 @@ const ENTRY_EVENTS: i32 = 32;
 const ENTRY_TIME: Duration = Duration::from_micros(500);
 
 /// A flood ends with a tick that finds fewer events than this.
-const MIN_PER_TICK: i32 = 4;
+const MIN_PER_TICK: i32 = 8;
 
-/// This many events after a request are no sign of a flood. They may be its effect, and the sender
-/// may wait for them before it goes on.
-const ECHOES: i32 = 1024;
+/// This many events are no sign of a flood after a request, or after a flood that has ended at once.
+/// Their sender may be waiting for each to be read.
+const BACKOFF: i32 = 1024;
 
 #[derive(Debug, Default)]
 pub(super) struct Moderation {
-    /// The events since `since`, or in a flood since the last tick. Negative after a request.
+    /// The events since `since`, or in a flood since the last tick. Negative during a backoff.
     events: i32,
     since: Option<Instant>,
     /// Set in a flood, while no event wakes the driver.
     timer: Option<Timer>,
+    /// The ticks of this flood so far.
+    ticks: u32,
 }
 
 impl Moderation {
@@ -46,7 +48,7 @@ impl Moderation {
 
     #[inline]
     pub(super) fn record_request(&mut self) {
-        self.events = -ECHOES;
+        self.events = -BACKOFF;
     }
 
     /// Waits for the next tick of a flood. Returns `false` at once if there is no flood, or unless
@@ -64,10 +66,16 @@ impl Moderation {
         let Some(timer) = &self.timer else { return Poll::Ready(Ok(false)) };
         if may_wait {
             ready!(timer.poll_expired(cx))?;
-            if self.events >= MIN_PER_TICK && timer.start(TICK).is_ok() {
-                self.events = 0;
+            // The events are those that were received after the previous tick.
+            let goes_on = self.ticks == 0 || self.events >= MIN_PER_TICK;
+            if goes_on && timer.start(TICK).is_ok() {
+                self.events = self.events.min(0);
+                self.ticks = self.ticks.saturating_add(1);
                 return Poll::Ready(Ok(true));
             }
+        }
+        if self.ticks <= 1 {
+            self.events = -BACKOFF;
         }
         self.timer = None;
         // epoll then reports whatever has arrived meanwhile, including the end of the connection.
@@ -89,8 +97,7 @@ impl Moderation {
         self.timer = Timer::new().ok().filter(|timer| timer.start(TICK).is_ok());
         if self.is_active() {
             connection.deregister_events();
-            // No tick has preceded the first.
-            self.events = MIN_PER_TICK;
+            self.ticks = 0;
         }
     }
 }

@@ -103,6 +103,12 @@ async fn a_paused_clock_ends_a_flood_and_begins_none() {
     let wire = Wire::served();
     let (_client, mut reader) = flooded(&wire).await;
     pause();
+    let paused_at = Instant::now();
+    let daemon = wire.clone();
+    // The reader has parked by then, so only the driver can receive this.
+    tokio::spawn(async move { flood(&daemon, 1) });
+    tokio::time::timeout(60 * SECOND, read_all(&mut reader, 1)).await.unwrap();
+    assert!(paused_at.elapsed() < SECOND, "{:?}", paused_at.elapsed());
     wait_for_the_end(&wire).await;
     assert_never_moderated(&wire, &mut reader, async || {}).await;
 }
@@ -114,6 +120,22 @@ async fn a_sender_does_not_wait_for_its_echoes() {
     let mut reader = follow(&client).await;
     let send = async || client.send(say(1, false)).await.unwrap();
     assert_never_moderated(&wire, &mut reader, send).await;
+}
+
+#[tokio::test]
+async fn a_sender_that_waits_for_every_few_events_is_rarely_kept_waiting() {
+    const ROUNDS: usize = 2500;
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    let mut reader = follow(&client).await;
+    for _ in 0..ROUNDS {
+        let daemon = wire.clone();
+        tokio::spawn(async move { flood(&daemon, 4) });
+        read_all(&mut reader, 4).await;
+    }
+    // A backoff follows each flood. One that went on would leave the connection unpolled.
+    let (floods, polls) = wire.with(|state| (state.deregistrations, state.polls));
+    assert!(floods <= ROUNDS / 50 && polls >= ROUNDS * 9 / 10, "{floods} floods, {polls} polls");
 }
 
 #[tokio::test]
