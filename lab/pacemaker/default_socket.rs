@@ -382,11 +382,14 @@ fn user_in_doubt_is_kept_if_the_released_agent_has_started_the_daemon() {
     NODE.sh(&format!("rm {RUN_DIRECTORY}/validated"));
     MANAGED.assert_returns("reload-agent", 0);
     MANAGED.assert_returns("demote", 0);
-    wait_until("the daemon is restarted as its user", || {
-        NODE.run(&["pgrep", "--euid", OWNER, "--exact", "ncs"]).is_some_and(|pid| pid != first)
+    wait_until("it has restarted", || {
+        NODE.sh("quorate-confd-ocf status hand").contains("neither primary nor")
     });
+    assert_ne!(NODE.sh("pidof ncs"), first);
+    assert_eq!(NODE.sh("stat -c %U /proc/$(pidof ncs)").trim(), OWNER);
     MANAGED.assert_stops();
-    assert_names_remedy(MANAGED.call("start"), 5);
+    let (status, reason) = MANAGED.call("start");
+    assert_eq!((status, reason.contains("parameter user: uid 1 owns")), (5, true), "{reason}");
 }
 
 fn daemon_of_an_unknown_user_is_not_reported_as_stopped() {
