@@ -36,10 +36,10 @@ pub(super) fn local_writer(trial: &Trial<'_>) -> Vec<Hit> {
 /// The agent does not undo an operator's read-only mode on the primary.
 pub(super) fn maintenance(trial: &Trial<'_>) -> Vec<Hit> {
     let primary = trial.primary();
-    sh(primary, "quorate confd --nso read-only on");
+    sh(primary, "quorate confd --nso --server-uid $(id -u nso) read-only on");
     // Also longer than the monitor's interval.
     trial.cluster.outlast_ticks();
     assert_eq!(tell(primary, "read-only"), "true");
-    sh(primary, "quorate confd --nso read-only off");
+    sh(primary, "quorate confd --nso --server-uid $(id -u nso) read-only off");
     Vec::new()
 }
