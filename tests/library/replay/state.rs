@@ -270,6 +270,74 @@ fn monitor_that_is_kept_across_joins_replays_every_recording() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn status_after_an_early_join_is_not_one_from_before_it() {
+    let program = async |builder: confd_ha::Builder, asks_first: bool| {
+        let client = builder.connect().await.unwrap();
+        if asks_first {
+            assert_eq!(client.status().await.unwrap().state, HaState::None);
+            sleep(SECOND / 20).await;
+        }
+        let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
+        client.be_secondary("node2", primary, confd_ha::Wait::No).await.unwrap();
+        client.status().await.unwrap().state
+    };
+    let recorded = Recorded::start().await;
+    assert_eq!(program(recorded.builder(), true).await, HaState::Secondary);
+    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    let verified = playback.verify(Box::pin(program(builder_for(&playback), false))).await;
+    assert_eq!(verified.unwrap(), Some(HaState::Secondary));
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_that_swaps_with_a_write_of_another_key_keeps_its_reply() {
+    let recording = recording_of(async |fake, service| {
+        let other = cmap_client(fake.service()).await;
+        let client = cmap_client(service).await;
+        for load in [1_u32, 2] {
+            other.set("app.load", load).await.unwrap();
+            client.get::<u32>("app.load").await.unwrap();
+            client.set("app.beat", load).await.unwrap();
+            sleep(SECOND / 20).await;
+        }
+    })
+    .await;
+    let playback = Playback::start(recording).unwrap();
+    let program = async {
+        let client = cmap_client(playback.service()).await;
+        for load in [1_u32, 2] {
+            let (written, read) =
+                tokio::join!(client.set("app.beat", load), client.get::<u32>("app.load"));
+            written.unwrap();
+            assert_eq!(read.unwrap(), load);
+            sleep(SECOND / 20).await;
+        }
+    };
+    assert_eq!(playback.verify(Box::pin(program)).await.unwrap(), Some(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_between_two_equal_ones_follows_the_events() {
+    let program = async |builder: confd_ha::Builder, asks_between: bool| {
+        let client = builder.connect().await.unwrap();
+        let _events = client.events().subscribe().await.unwrap();
+        let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
+        assert_eq!(client.status().await.unwrap().state, HaState::None);
+        client.be_secondary("node2", primary, confd_ha::Wait::No).await.unwrap();
+        sleep(SECOND / 50).await;
+        if asks_between {
+            assert_eq!(client.status().await.unwrap().state, HaState::Secondary);
+        }
+        client.be_none().await.unwrap();
+        assert_eq!(client.status().await.unwrap().state, HaState::None);
+    };
+    let recorded = Recorded::start().await;
+    program(recorded.builder(), false).await;
+    let playback = Playback::start(saved(recorded.proxy.finish())).unwrap();
+    let verified = playback.verify(Box::pin(program(builder_for(&playback), true))).await;
+    assert_eq!(verified.unwrap(), Some(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn status_follows_the_commands_and_events_of_a_program_that_never_asked() {
     let primary = Node::new("node1", Ipv4Addr::new(10, 0, 0, 1));
     let stranger = Node::new("node9", Ipv4Addr::new(10, 0, 0, 9));
