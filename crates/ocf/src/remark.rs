@@ -188,6 +188,8 @@ mod tests {
         let right = [
             ("OCF_RESOURCE_INSTANCE", "app"),
             ("OCF_RESKEY_db_dir", directory.path().to_str().unwrap()),
+            // Any user could have created this directory, so its owner does not show the user.
+            ("OCF_RESKEY_user", "root"),
             ("OCF_RESKEY_CRM_meta_timeout", "20000"),
             ("OCF_RESKEY_token_file", token.to_str().unwrap()),
         ];
