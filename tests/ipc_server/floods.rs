@@ -60,7 +60,8 @@ impl Daemon {
 }
 
 async fn serve(mut client: ServerConnection, mut floods: mpsc::UnboundedReceiver<u64>) {
-    let (mut request, mut numbers) = (Vec::new(), 0..0);
+    let mut request = Vec::new();
+    let mut numbers = 0..0;
     loop {
         let is_flushed = client.queued_events() == 0;
         tokio::select! {
