@@ -1,6 +1,7 @@
 //! While a ring waits for the quorum device, corosync suspends its connections to all services but
 //! votequorum. It spins for as long as a request waits on one of them.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use corosync_cmap::{Prefix, Stats};
@@ -8,6 +9,7 @@ use corosync_cpg::view::Group;
 use futures::StreamExt;
 use quorate_fixtures::live::Signal;
 use quorate_tests::live::{Cluster, over_each_transport, time_shared};
+use quorate_tests::runtime::Background;
 use tokio::time::{sleep, timeout};
 use votequorum::{Event, Monitor, TrackFlags, Vote};
 
@@ -45,6 +47,18 @@ async fn spawn_idle_handles() -> Result<(), votequorum::Error> {
     Ok(())
 }
 
+/// Blocks the runtime until the returned value is dropped.
+fn pause(runtime: &Background) -> impl Sized + use<> {
+    let (send_paused, paused) = mpsc::channel();
+    let (resume, resumed) = mpsc::channel::<()>();
+    runtime.handle().spawn(async move {
+        send_paused.send(()).unwrap();
+        resumed.recv().unwrap_err();
+    });
+    paused.recv().unwrap();
+    resume
+}
+
 #[test]
 #[ignore = "slow"]
 fn no_handle_makes_corosync_spin_while_a_ring_waits_for_the_device() {
@@ -65,11 +79,18 @@ fn no_handle_makes_corosync_spin_while_a_ring_waits_for_the_device() {
             };
             device.qdevice_register("Q").await.unwrap();
             device.qdevice_poll("Q", Vote::Yes, next_ring().await).await.unwrap();
-            Box::pin(spawn_idle_handles()).await.unwrap();
-            let cmap = corosync_cmap::Client::connect().await.unwrap().with_timeout(LONG);
+            let handles = Background::start(Some(node.namespace()));
+            handles.handle().spawn(spawn_idle_handles()).await.unwrap().unwrap();
 
+            // No client can withdraw a request that crosses the start of the suspension. So the
+            // handles rest until it has begun, and the call lets corosync read what they have sent.
+            let paused = pause(&handles);
+            let cmap = corosync_cmap::Client::connect().await.unwrap().with_timeout(LONG);
+            cmap.get::<String>("totem.cluster_name").await.unwrap();
             cluster.node(2).end(Signal::TERM);
             let ring = next_ring().await;
+            drop(paused);
+
             let call = tokio::spawn(async move { cmap.get::<String>("totem.cluster_name").await });
             // Longer than any keep-alive's interval.
             sleep(Duration::from_millis(2500)).await;
