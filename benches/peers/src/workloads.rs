@@ -22,6 +22,9 @@
 //! - **Long messages, and any messages over sockets,** on the multi-threaded runtime. A long
 //!   datagram's buffer is zeroed first. Events wake a second worker, which competes with the daemon
 //!   for a core and with the sender for the client's lock. cmap listings contend for the same lock.
+//! - **A flood of votequorum or cmap over sockets,** on a contended core. Their default message
+//!   size is below C's 1 MiB, so the server's socket holds fewer events. The server spins while that
+//!   is full. With C's size, which cpg has, the loss is gone.
 //! - **Each connection** has a driver task, a session and queues on the heap.
 //! - **Instructions** pay for validation, deadlines, locks, queues and tasks.
 //! - **A ConfD command** waits in `epoll_wait` and wakes a task, where a blocking call waits in

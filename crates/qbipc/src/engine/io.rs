@@ -27,10 +27,6 @@ pub(super) const MAX_BYTES: u64 = 1024 * 1024;
 /// More bytes than any ring or socket holds. Bounds draining against a daemon that keeps sending.
 pub(super) const DRAIN_LIMIT: u64 = 2 * MAX_MSG_SIZE as u64;
 
-/// The most events that are received before the driver has to read their notification bytes. libqb
-/// sends the bytes it owes from a buffer of at least 12328 bytes, without checking their number.
-const MAX_UNPOLLED: usize = 4096;
-
 /// After this many bytes of one-way requests, the sender receives events and yields: a daemon that
 /// finds no room for an event delays it by tens of milliseconds.
 const BATCH_BYTES: usize = 256 * 1024;
@@ -59,6 +55,15 @@ pub(super) fn limits(connection: &Connection, window: NonZeroU8) -> Limits {
     Limits { window, largest_request: connection.largest_request() }
 }
 
+/// Returns how many events may be received before the driver has to read their notification bytes.
+///
+/// Each read costs the daemon a write per event until the socket is full again. But libqb sends the
+/// bytes it owes from a buffer of the maximum message size without checking their number, and it
+/// spins if the socket takes only a part of them, as it can from 32 KiB.
+fn max_unpolled(connection: &Connection) -> u32 {
+    connection.max_msg_size().min(64 * 1024) / 4
+}
+
 /// The current connection, if any, and the buffers that messages pass through.
 #[derive(Debug, Default)]
 pub(super) struct Link {
@@ -72,7 +77,7 @@ pub(super) struct Link {
     pool: BufferPool,
     received: u64,
     /// Events received since the sockets were last polled.
-    unpolled: usize,
+    unpolled: u32,
     moderation: Moderation,
     batched: usize,
     /// Set if the last connection was closed while the daemon may not have read a one-way request.
@@ -173,7 +178,7 @@ impl Link {
         now: Instant,
     ) -> Poll<Result<(), ChannelError>> {
         let Some(connection) = &mut self.connection else { return Poll::Pending };
-        if self.moderation.is_active() && self.unpolled >= MAX_UNPOLLED {
+        if self.moderation.is_active() && self.unpolled >= max_unpolled(connection) {
             self.unpolled = 0;
             connection.drain_wakeups()?;
         }
@@ -228,7 +233,9 @@ impl Link {
     /// Returns whether an event seems to be waiting that a reader may receive. Makes no system call.
     #[inline]
     pub(super) fn has_event(&self) -> bool {
-        self.unpolled < MAX_UNPOLLED && self.connection.as_ref().is_some_and(Connection::has_event)
+        self.connection.as_ref().is_some_and(|connection| {
+            self.unpolled < max_unpolled(connection) && connection.has_event()
+        })
     }
 
     /// Receives all responses, and returns whether there were any. Without `force`, it receives

@@ -162,14 +162,14 @@ async fn reader_receives_no_more_than_its_queue_holds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reader_waits_for_the_driver_after_4096_events() {
+async fn reader_waits_for_the_driver_after_16384_events() {
     let wire = Wire::served();
     let (_client, mut reader) = subscribed(&wire).await;
-    flood(&wire, 6000);
+    flood(&wire, 18_000);
     let mut read = || Vec::from_iter(std::iter::from_fn(|| next_value(&mut reader)));
-    assert_eq!(read(), Vec::from_iter(0..4096));
+    assert_eq!(read(), Vec::from_iter(0..16_384));
     settle().await;
-    assert_eq!(read(), Vec::from_iter(4096..6000));
+    assert_eq!(read(), Vec::from_iter(16_384..18_000));
 }
 
 #[tokio::test(start_paused = true)]
