@@ -12,6 +12,9 @@ use crate::{DecodeError, Fields, Problem};
 
 /// NODESTATUSGET, request id 9. corosync 3.0 does not support it.
 ///
+/// For an unknown node the daemon answers `CS_ERR_FAILED_OPERATION`, where the other requests get
+/// `CS_ERR_NOT_EXIST`.
+///
 /// | offset | field |
 /// |---|---|
 /// | 0 | header |

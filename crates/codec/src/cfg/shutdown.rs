@@ -32,6 +32,10 @@ wire_enum! {
 /// TRYSHUTDOWN, request id 3: `flags` u32 at offset 16.
 ///
 /// Answered when the listeners have answered, after `cfg.shutdown_timeout` at the latest: 5 s.
+///
+/// After a veto or a timeout, a shutdown of the kind `Request` fails with `CS_ERR_BUSY`. While
+/// another shutdown is pending, it fails with `CS_ERR_EXIST`. A listener that disconnects counts as
+/// consenting. `SIGTERM` stops corosync without asking any listener.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TryShutdown {
     /// The kind of shutdown.
@@ -62,7 +66,7 @@ plain! {
 }
 
 plain! {
-    /// TRACKSTOP, request id 11: header only.
+    /// TRACKSTOP, request id 11: header only. corosync 3.0 does not support it.
     TrackStop, RequestId::TrackStop, "TRACKSTOP request"
 }
 

@@ -33,7 +33,8 @@ pub struct Room(u64);
 
 impl Room {
     /// 512 bytes: enough for nearly all values. A larger one is refused with
-    /// [`InvalidParam`](crate::qb::CsError::InvalidParam), in the map of configuration.
+    /// [`InvalidParam`](crate::qb::CsError::InvalidParam), in the map of configuration. The
+    /// refusal does not report the length.
     pub const SMALL: Self = Self(512);
 
     /// 16 385 bytes: enough for every value.

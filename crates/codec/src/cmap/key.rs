@@ -11,6 +11,9 @@ use crate::{DecodeError, Fields};
 
 /// A cmap key: 3 to 255 characters from `A-Z a-z 0-9 . _ - / :`.
 ///
+/// The daemon refuses any other name with `CS_ERR_NAME_TOO_LONG`. In a message, a key takes 264
+/// bytes: its length as a `u16`, padding, and from offset 8 the text, which ends with a NUL.
+///
 /// ```
 /// # use quorate_codec::cmap::Key;
 /// let key: Key = "totem.token".parse()?;

@@ -11,6 +11,9 @@ use crate::{DecodeError, Fields, Problem};
 
 /// SET, request id 0.
 ///
+/// A value has at most 16 384 bytes. Setting the value that a key already has causes no
+/// notification.
+///
 /// | offset | field |
 /// |---|---|
 /// | 0 | header |

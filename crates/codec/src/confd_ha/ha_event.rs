@@ -30,6 +30,16 @@ wire_enum! {
 /// A change of a daemon's HA state.
 ///
 /// There is no event for becoming a secondary; use `SecondaryInitialized` and `BeSecondaryResult`.
+///
+/// On the wire, an event is `{64, {Type, Data}}`.
+///
+/// | type | data |
+/// |---|---|
+/// | 1 | an error code: 31 for missing ticks, 26 for a closed connection |
+/// | 2, 3 | `{Node, Addr}` |
+/// | 4 | 1 or `true` after a copy, 0 or `false` if there was nothing to copy |
+/// | 5, 6 | ignored, and may be missing |
+/// | 7 | 0, or an error code |
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum HaEvent {

@@ -2,6 +2,17 @@
 //!
 //! The format comes from the vendor's client sources. It has not been captured from a daemon.
 //!
+//! Each frame is a length and an operation word, both big-endian `u32`, and a body.
+//!
+//! | message | operation | body |
+//! |---|---|---|
+//! | on | 229 | `83 61 01`, the Erlang term `1` |
+//! | off | 229 | `83 61 00` |
+//! | success | 229 | an optional term, which is ignored |
+//! | error | any with bit 31 set | a 32-bit error code, then optionally `Text` or `{Text, Tag}` |
+//!
+//! `Text` is a NUL-terminated binary. Any other reply is a protocol error.
+//!
 //! ```
 //! use bytes::BytesMut;
 //! use quorate_codec::confd_ha::read_only::{ReadOnlyCodec, ReadOnlyReply, SetReadOnly};

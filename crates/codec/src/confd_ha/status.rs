@@ -61,6 +61,9 @@ impl fmt::Display for Status {
 }
 
 /// The answer to a status order.
+///
+/// It is an error, or `{State, [{Node, Addr}]}`. The states are 1 for none, 2 for secondary, 3 for
+/// primary and 4 for relay.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum StatusReply {

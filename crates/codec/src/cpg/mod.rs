@@ -8,6 +8,11 @@
 //! [`Mcast`] or [`PartialMcast`] has at most [`MAX_PAYLOAD`] bytes, and zero-copy requests such as
 //! `ZC_ALLOC` are not supported. A valid message can still crash a daemon whose send queue is nearly
 //! full: see "Messages under overload" in the documentation of `corosync-cpg`.
+//!
+//! In a message, a group's name takes 136 bytes: its length as a `u32`, padding, and from offset 8
+//! up to 128 bytes. The daemon compares the length and the bytes, so a trailing NUL counts. In a
+//! list, a process takes 24 bytes: its node at offset 0, its pid at 8 and the reason at 16, each a
+//! `u32`.
 
 mod address;
 mod assembler;

@@ -9,6 +9,18 @@ use crate::qb::header::{REQUEST_LEN, RequestHeader, ResponseHeader};
 use crate::{DecodeError, Fields, Problem};
 
 /// A request from a client.
+///
+/// These requests have no type of their own. Offsets include the header.
+///
+/// | request | id | field | response id | field of the response |
+/// |---|---|---|---|---|
+/// | `MEMBERSHIP` | 3 | `group_name` at 16 | 3 | see `Membership` |
+/// | `LOCAL_GET` | 4 | | 7 | `nodeid` u32 at 24 |
+/// | `ITERATIONNEXT` | 6 | the handle, u64 at 16 | 10 | see `Iterated` |
+/// | `ITERATIONFINALIZE` | 7 | the handle, u64 at 16 | 11 | |
+/// | `FINALIZE` | 8 | | 12 | |
+///
+/// Ids 9 to 11 are the zero-copy requests, which are not supported.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Request {
     /// Joins a group.
@@ -272,7 +284,7 @@ pub enum IterationType {
     All,
 }
 
-/// ITERATIONINITIALIZE, request id 5. The reply is a handle to a snapshot.
+/// ITERATIONINITIALIZE, request id 5. The reply is a handle to a snapshot: a u64 at offset 24.
 ///
 /// | offset | field |
 /// |---|---|

@@ -3,6 +3,17 @@
 //! libqb and corosync exchange C structs as they lie in memory. Nearly all of their members have a
 //! fixed width and are aligned to 8 bytes. The layouts of the others follow from [`Abi::HOST`]: the
 //! handshake response, the header of a ring, and votequorum's ring id.
+//!
+//! | offset or length | 64-bit | armhf | i386 |
+//! |---|---|---|---|
+//! | the first path of the handshake response | 40 | 36 | 36 |
+//! | the length of the semaphore, which is at 8208 | 32 | 16 | 16 |
+//! | the semaphore's flag for sharing | 8216 | 8212 | 8212 |
+//! | flow control | 8240 | 8224 | 8224 |
+//! | the length of a ring's header file | 8252 | 8236 | 8236 |
+//! | `seq` in votequorum's ring id | 8 | 8 | 4 |
+//!
+//! Everything else is the same, including the length of every message and the control file.
 
 /// How a C compiler lays out the structs of libqb and corosync, apart from their byte order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -6,6 +6,8 @@
 //! A connection's [`Model`] determines the format of its events. [`Model::V1`] has the members, the
 //! nodes that joined and left, and the ring id. [`Model::V0`], the only model before corosync 3.1,
 //! has the members and the ring's sequence number.
+//!
+//! A connection starts in model 0, and may switch while it is tracking.
 
 mod event;
 mod message;

@@ -193,7 +193,8 @@ layout!(SetVotes, RequestId::SetVotes, "SETVOTES request" { votes: "votes", node
 /// first notifications.
 ///
 /// A connection tracks once; a second request is answered with
-/// [`Exist`](crate::qb::CsError::Exist), *after* the notifications its flags ask for.
+/// [`Exist`](crate::qb::CsError::Exist), *after* the notifications its flags ask for. Those carry
+/// the context of the refused request.
 ///
 /// | offset | field |
 /// |---|---|

@@ -72,7 +72,8 @@ layout!(QdeviceUpdate, RequestId::QdeviceUpdate, "QDEVICE_UPDATE request" {
 });
 
 /// QDEVICE_POLL, request id 8. Answered by [STATUS](super::status):
-/// [`MessageError`](crate::qb::CsError::MessageError) if the ring is not the current one.
+/// [`MessageError`](crate::qb::CsError::MessageError) if the ring is not the current one. The
+/// daemon checks the ring before the name.
 ///
 /// | offset | field |
 /// |---|---|

@@ -1,4 +1,34 @@
 //! The messages that members exchange. Big-endian, since they travel between nodes.
+//!
+//! | offset | field |
+//! |---|---|
+//! | 0 | `QVW1` |
+//! | 4 | the ring's node, `u32` |
+//! | 8 | the ring's sequence number, `u64` |
+//! | 16 | the view's number, `u64` |
+//! | 24 | the frame's sequence number, `u64`, from 0 for each sender and view |
+//! | 32 | the kind, `u8` |
+//! | 33 | a flag, `u8`, which is 0 except in `PROPOSE` |
+//! | 34 | the body |
+//!
+//! | kind | body |
+//! |---|---|
+//! | 0 `PROPOSE` | the node and pid of each member, in ascending order, each a `u32` |
+//! | 1 `CHUNKS` | one or more of: whether it ends a payload `u8`, a length `u32`, up to 64 KiB |
+//! | 2 `ACK` | the number of chunks and probes received `u64`, and their digest `u64` |
+//! | 3 `PROBE` | none |
+//! | 4 `GHOSTS` | the node and pid of each ghost |
+//! | 5 `ECHO` | none |
+//!
+//! Three kinds use the frame's sequence number differently. In `PROPOSE` it is the sender's payload
+//! limit plus one, or 0 for no limit. In `GHOSTS` it is 0, and in `ECHO` it counts the sender's
+//! echoes.
+//!
+//! The flag of `PROPOSE` is 0 if the sender's daemon has no quorum in this ring. Otherwise it is
+//! the highest version of the payloads that the sender reads, from 1.
+//!
+//! The digest starts at 0. For the node and then the pid of the sender of each chunk or probe, it
+//! is combined with that value by XOR, and multiplied by `0x100000001b3`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 

@@ -1,5 +1,10 @@
 //! The files a server names in its answer: checked before they are opened, and before they are
 //! used.
+//!
+//! The last two components of each path must be names that libqb would choose, and are resolved
+//! below the client's own shared-memory root. A file must be regular, with one link and the
+//! announced length. It must belong to the server's user, or to the client's effective or real
+//! user, because the kernel reports the real one to the server.
 
 use std::ffi::OsStr;
 use std::os::fd::OwnedFd;

@@ -7,6 +7,9 @@
 //! Nesting is limited to [`MAX_TERM_DEPTH`](crate::limits::MAX_TERM_DEPTH) and integers to 128
 //! bits. Nothing is allocated from an announced count. Compressed terms, funs, maps and bit strings
 //! are rejected.
+//!
+//! Integers, floats, atoms of up to 255 characters, tuples, lists, strings and binaries are
+//! decoded. Pids, ports and references are kept opaque.
 
 mod number;
 mod raw;

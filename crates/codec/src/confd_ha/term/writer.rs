@@ -3,6 +3,15 @@ use bytes::{BufMut, BytesMut};
 use super::{RawTerm, Term, number, tag};
 
 /// The encoding conventions to follow. Readers accept both.
+///
+/// Plain numbers are tags of the external term format.
+///
+/// | term | libconfd | Erlang |
+/// |---|---|---|
+/// | an atom | 119, or 118 from 128 bytes on | 100 |
+/// | a float | 99, with the text of `%.20e` | 70 |
+/// | a 64-bit number beyond 32 bits | always 8 digits | as few digits as needed |
+/// | a subscription's number beyond 28 bits | as few digits as needed | 98 |
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Dialect {

@@ -1,4 +1,24 @@
 //! What replicas send each other: a report in each view, and then messages. Big-endian.
+//!
+//! `docs/development/formats/cpg.md` has the fields of a report. The first byte of a message is its
+//! kind:
+//!
+//! | kind | rest |
+//! |---|---|
+//! | 0 `COMMAND` | the command |
+//! | 1 `READ` | none |
+//! | 2 `PIECE`, 3 `LAST_PIECE` | up to 60 KiB of the donor's snapshot |
+//! | 4 `IN_SYNC` | optional: a reset to report `u8`, and then checkpoints `u64` |
+//!
+//! The reset is 0 for none, 1 for initial and 2 for recovered.
+//!
+//! A history's digest starts as the replica's id. For each command, the view number and then the
+//! sender (its node in the high half, its pid in the low) are each combined with it by XOR,
+//! followed by one step of `SplitMix64`.
+//!
+//! A history's *checkpoints* are its digests just before and just after the first command of each
+//! view. The donor sends its last 1024 in `IN_SYNC`, before its snapshot. From them a replica sees
+//! whether the snapshot has its confirmed commands.
 
 use std::collections::BTreeSet;
 
