@@ -71,7 +71,8 @@ use crate::{Address, Error, Hint};
 /// - [`Evicted`](crate::ErrorKind::Evicted) if the client is closed because another controller took
 ///   over.
 /// - [`Protocol`](crate::ErrorKind::Protocol) if the daemon violates the protocol. A malformed
-///   reply fails only its command; any other violation closes the client.
+///   reply fails only its command; any other violation closes the client. An extra reply that
+///   arrives while a command is in flight is mistaken for that command's reply.
 ///
 /// If the client gives up reconnecting, the next command returns the error of the last attempt, and
 /// the client is closed.

@@ -68,7 +68,8 @@ wire_enum! {
         HaBadToken = 28 => "CONFD_ERR_HA_BADTOKEN",
         /// Another node uses this node's id. On ConfD, also a wrong id for the primary.
         HaBadName = 29 => "CONFD_ERR_HA_BADNAME",
-        /// The listening HA socket cannot be bound.
+        /// The listening HA socket cannot be bound: a node that is to become a primary or a relay
+        /// has found the replication port in use.
         HaBind = 30 => "CONFD_ERR_HA_BIND",
         /// The other node sent no ticks for three times the tick timeout, which is 20 s by default.
         HaNoTick = 31 => "CONFD_ERR_HA_NOTICK",
@@ -103,7 +104,7 @@ wire_enum! {
         /// The object cannot be moved.
         NotMovable = 46 => "CONFD_ERR_NOTMOVABLE",
         /// An HA role change during an upgrade of the data models, in service or not, or an upgrade
-        /// on an HA node.
+        /// on a secondary or on a primary that has secondaries. Detach such a node first.
         HaWithUpgrade = 47 => "CONFD_ERR_HA_WITH_UPGRADE",
         /// Timed out.
         Timeout = 48 => "CONFD_ERR_TIMEOUT",

@@ -64,6 +64,9 @@ pub use self::monitor::Monitor;
 /// to twice that. One that hangs only in part may go on sending heartbeats, so probe its northbound
 /// interfaces too.
 ///
+/// A watch that has subscribed again while another runtime polled it loses its event socket when
+/// that runtime is dropped.
+///
 /// # What events do not show
 ///
 /// - **A secondary's primary, and a relay's secondaries.** Call [`refresh`](Self::refresh).
