@@ -25,9 +25,9 @@ pub struct Get {
 
 /// The buffer size offered for a value. The reply has this size, whatever the value's length.
 ///
-/// Only two sizes are available, because others are unsafe. For some statistics keys, 0 bytes
-/// crashes corosync, and too few make it write out of bounds. If the size exceeds its rings, it
-/// never replies.
+/// Only two sizes are available, because others are unsafe. For `stats.schedmiss.*`, 0 bytes
+/// crashes corosync. For some statistics keys, too few make it write out of bounds. If the size
+/// exceeds its rings, it never replies.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Room(u64);
 

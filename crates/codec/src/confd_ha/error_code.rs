@@ -42,6 +42,9 @@ wire_enum! {
         TooManyElems = 16 => "CONFD_ERR_TOO_MANY_ELEMS",
         /// The request is not allowed in the current state. For HA, the daemon is still in start
         /// phase 0, or its role does not allow the command.
+        ///
+        /// The vendor's documents do not confirm two further causes: `ha/enabled` is not set, or
+        /// NSO uses HA Raft.
         BadState = 17 => "CONFD_ERR_BADSTATE",
         /// An internal error.
         Internal = 18 => "CONFD_ERR_INTERNAL",
@@ -58,6 +61,10 @@ wire_enum! {
         /// A system call failed.
         Os = 24 => "CONFD_ERR_OS",
         /// Could not connect to the other HA node. On NSO, also a wrong id for the primary.
+        ///
+        /// That node may be unreachable or not primary, or its address may have a port or a host
+        /// name. The vendor's documents do not confirm one further cause: `ha/ssl` lacks the TLS
+        /// certificates that NSO 6.7 and later need by default.
         HaConnect = 25 => "CONFD_ERR_HA_CONNECT",
         /// The other node closed the connection, or the primary did not answer a synchronisation
         /// in time.
@@ -67,6 +74,9 @@ wire_enum! {
         /// The nodes' tokens differ. NSO may not use this code.
         HaBadToken = 28 => "CONFD_ERR_HA_BADTOKEN",
         /// Another node uses this node's id. On ConfD, also a wrong id for the primary.
+        ///
+        /// The vendor's documents do not confirm one further cause: the primary still has this
+        /// node's connection from before a power loss.
         HaBadName = 29 => "CONFD_ERR_HA_BADNAME",
         /// The listening HA socket cannot be bound: a node that is to become a primary or a relay
         /// has found the replication port in use.
@@ -150,6 +160,8 @@ wire_enum! {
         StaleInstance = 68 => "CONFD_ERR_STALE_INSTANCE",
         /// The nodes' HA configurations are incompatible: their notification streams or
         /// `/confdConfig/cdb/operational/persistent` differ.
+        ///
+        /// The vendor's documents do not confirm one further cause: the tick timeouts differ.
         HaBadConfig = 69 => "CONFD_ERR_HA_BADCONFIG",
         /// Transactions conflict.
         TransactionConflict = 70 => "CONFD_ERR_TRANSACTION_CONFLICT",

@@ -172,7 +172,8 @@ layout!(SetExpected, RequestId::SetExpected, "SETEXPECTED request" {
 /// SETVOTES, request id 2. Answered by [STATUS](super::status) before the change has propagated to
 /// all nodes.
 ///
-/// The votes precede the node.
+/// The votes precede the node. Setting the quorum device's votes succeeds even if there is no
+/// device.
 ///
 /// | offset | field |
 /// |---|---|

@@ -90,7 +90,8 @@ pub struct NodeInfo {
     pub highest_expected: u32,
     /// The votes of all members, plus the quorum device's if it votes for this node.
     pub total_votes: u32,
-    /// The number of votes needed for quorum. The daemon truncates it to 8 bits.
+    /// The number of votes needed for quorum. The daemon truncates it to 8 bits, so 600 expected
+    /// votes make a quorum of 45.
     pub quorum: u32,
     /// The flags of the cluster and the node.
     pub flags: NodeInfoFlags,

@@ -3,6 +3,10 @@
 //! An event socket that has outlived an HA socket may lead to a host that has lost power, or still
 //! carry the events of another controller. A task of the client's runtime opens its replacement, so
 //! that the handshake advances while the watch is not polled.
+//!
+//! `Client::reconnect` waits for that task. A primary's watch of its secondaries starts the task
+//! itself, when it is polled, because a join that an early subscription announces late looks like a
+//! second copy.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, Waker};

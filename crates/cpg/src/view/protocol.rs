@@ -4,6 +4,8 @@
 //! higher number than its own proposes that one too. A view begins when all members have proposed the
 //! same number, ring and members since the last configuration. cpg orders proposals and configurations
 //! alike, so that is the same point for all.
+//!
+//! The changes that cause a proposal are a configuration, a ring and a change of quorum.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;

@@ -1,7 +1,30 @@
 //! What replicas send each other: a report in each view, and then messages. Big-endian.
 //!
-//! `docs/development/formats/cpg.md` has the fields of a report. The first byte of a message is its
-//! kind:
+//! # Reports
+//!
+//! A list is a count `u32` and that many entries. A voter is a node `u32` and an id `u64`. The
+//! fields of `Report` are sent in this order:
+//!
+//! | field | encoding |
+//! |---|---|
+//! | the magic | `QRP2` |
+//! | the id, the epoch, the number of commands and their digest | `u64` each |
+//! | its node's votes, and the expected votes | `u32` each |
+//! | the number of confirmed commands | `u64` |
+//! | the serving nodes, and the rejoining nodes | a list of nodes each |
+//! | the voters that have stayed | a list of voters |
+//! | the sets of voters, oldest first | a list of voters each, not empty |
+//!
+//! The sets leave out voters on nodes that are neither in the replica's node list nor in the ring.
+//!
+//! The expected votes are a verdict on the replica's own node list: 1 if no node is missing,
+//! `0xffffffff` if one is, `0xfffffffe` if the list may be incomplete, and 0 if it cannot tell.
+//! Without a list, they are corosync's expected votes. A replica reports 0 instead of `0xfffffffe`
+//! while another member is present whose last report had an epoch and found no node missing.
+//!
+//! # Messages
+//!
+//! The first byte of a message is its kind:
 //!
 //! | kind | rest |
 //! |---|---|
