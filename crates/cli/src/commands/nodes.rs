@@ -2,12 +2,10 @@
 //!
 //! `status` and `top` show the same table and the same JSON.
 
-use std::time::Duration;
-
 use serde_json::{Map, Value, json};
 use votequorum::{NodeInfo, NodeInfoFlags};
 
-use crate::model::state::{Link, Missing, Node, State};
+use crate::model::state::{Link, Missing, Node, Quorum, State};
 use crate::util::cluster::Target;
 use crate::util::explain;
 use crate::util::failure::Failure;
@@ -27,7 +25,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
     let cluster = args.target.open()?;
     let client = cluster.votequorum().connect().await.map_err(Failure::or_embedded)?;
-    let state = State::read(&cluster, &client, Duration::ZERO).await?;
+    // No verdict is shown, so the three connections of a monitor are not needed.
+    let quorum = Quorum::read_votes(&client, None).await?;
+    let state = State::complete(&cluster, quorum).await;
     if json {
         return print(json!({ "nodes": nodes_json(&state), "missing": missing_json(&state) }));
     }

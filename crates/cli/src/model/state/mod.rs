@@ -55,10 +55,15 @@ impl State {
     ) -> Result<Self, Error> {
         let mut monitor = cluster.monitor().start().await;
         let quorum = Quorum::settled(client, &mut monitor, patience).await?;
+        Ok(Self::complete(cluster, quorum).await)
+    }
+
+    /// Reads the rest of the state that `quorum` belongs to.
+    pub(crate) async fn complete(cluster: &Cluster, quorum: Quorum) -> Self {
         let mut state =
             Self { quorum, config: Config::default(), links: Links::default(), missing: None };
         state.missing = state.read_details(cluster).await.err();
-        Ok(state)
+        state
     }
 
     async fn read_details(&mut self, cluster: &Cluster) -> Result<(), Missing> {

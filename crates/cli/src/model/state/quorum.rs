@@ -58,6 +58,20 @@ pub(crate) struct Quorum {
 impl Quorum {
     /// Reads the current votes, and takes the verdict on them from `monitor`.
     pub(crate) async fn read(client: &Client, monitor: &mut Monitor) -> Result<Self, Error> {
+        let quorum = Self::read_votes(client, Some(monitor)).await?;
+        Ok(Self {
+            token_age: monitor.token_age(),
+            max_token_age: monitor.max_age(),
+            token_error: monitor.last_error(),
+            ..quorum
+        })
+    }
+
+    /// Reads the current votes, but not the token's age. Without a monitor, the quorum is undecided.
+    pub(crate) async fn read_votes(
+        client: &Client,
+        mut monitor: Option<&mut Monitor>,
+    ) -> Result<Self, Error> {
         let mut track = client.track(TrackFlags::CHANGES, 0).await?;
         let mut ring_id = RingId::default();
         let mut members = Arc::default();
@@ -73,7 +87,10 @@ impl Quorum {
             }
             seen.sort_unstable();
             // Read the verdict first, so that the votes are no older than it.
-            let verdict = reachable_verdict(monitor).await?;
+            let verdict = match &mut monitor {
+                Some(monitor) => reachable_verdict(monitor).await?,
+                None => Verdict::Unknown(Reason::Disconnected),
+            };
             let mut local = client.local_info().await?;
             let mut nodes = pipelined(seen.clone(), |id| client.get_info(id)).await?;
             events = track.try_take_all()?;
@@ -94,9 +111,6 @@ impl Quorum {
             for node in nodes.iter_mut().chain([&mut local]) {
                 node.flags.set(NodeInfoFlags::QUORATE, quorate == Quorate::Yes);
             }
-            let token_age = monitor.token_age();
-            let max_token_age = monitor.max_age();
-            let token_error = monitor.last_error();
             return Ok(Self {
                 quorate,
                 reports_quorum,
@@ -104,9 +118,9 @@ impl Quorum {
                 local,
                 members,
                 nodes,
-                token_age,
-                max_token_age,
-                token_error,
+                token_age: None,
+                max_token_age: Duration::ZERO,
+                token_error: None,
             });
         }
     }
