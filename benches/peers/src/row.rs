@@ -8,6 +8,9 @@ use crate::spread::Spread;
 /// The last section, which compares a long run of quorate with a short one.
 pub(crate) const MEMORY: &str = "Memory";
 
+/// The section that times `quorate`, whose runtime cannot be chosen.
+pub(crate) const COMMAND: &str = "The command";
+
 /// A figure that is read from a sample.
 pub(crate) struct Metric {
     /// What follows the workload's title.
@@ -53,7 +56,8 @@ impl Row {
         let [theirs, ours] =
             both(metric.of).map(|value| format!("{} {}", short(value), metric.unit));
         let mut cells = vec![format!("{title}{}", metric.label), ours, theirs];
-        cells.extend(runtimes.iter().map(|[theirs, ours]| {
+        let shown = if section == COMMAND { 1 } else { runtimes.len() };
+        cells.extend(runtimes.iter().take(shown).map(|[theirs, ours]| {
             // Skipping events is no way to be fast.
             let missed: f64 = ours.iter().map(|sample| sample.get("missed").max(0.0)).sum();
             if missed > 0.0 {
@@ -62,7 +66,7 @@ impl Row {
             ratio(ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b)))
         }));
         let [theirs, ours] = both(Sample::daemon_load);
-        if section != MEMORY {
+        if ![COMMAND, MEMORY].contains(&section) {
             cells.push(if metric.shows_load {
                 format!("{ours:.2}, {theirs:.2}")
             } else {
@@ -79,6 +83,7 @@ pub(crate) fn tables(rows: &[Row], spread: &Spread) -> String {
     for rows in rows.chunk_by(|a, b| a.section == b.section) {
         let section = rows[0].section;
         let columns = match section {
+            COMMAND => "Ours | Theirs | Ratio",
             MEMORY => "Long run | Short run | Ratio | Ratio on `current_thread`",
             _ => "Ours | Theirs | Ratio | Ratio on `current_thread` | Daemon load",
         };

@@ -26,6 +26,8 @@
 //!   size is below C's 1 MiB, so the server's socket holds fewer events. The server spins while that
 //!   is full. With C's size, which cpg has, the loss is gone.
 //! - **Each connection** has a driver task, a session and queues on the heap.
+//! - **`quorate status` and `quorate nodes`** show the votes and the links, which take two of
+//!   corosync's tools, and so make more connections than either. Over sockets, C connects as fast.
 //! - **Instructions** pay for validation, deadlines, locks, queues and tasks.
 //! - **A ConfD command** waits in `epoll_wait` and wakes a task, where a blocking call waits in
 //!   `read`.
@@ -47,7 +49,7 @@ use crate::Outcome;
 use crate::bench::Bench;
 use crate::contender::Contender;
 use crate::host::{Background, Host};
-use crate::row::{CPU, MEMORY, Metric, TIME, median};
+use crate::row::{COMMAND, CPU, MEMORY, Metric, TIME, median};
 
 const NODES: usize = 3;
 
@@ -95,7 +97,7 @@ pub(crate) fn is_documented(section: &str, title: &str) -> bool {
         "1000 connections",
     ];
     SUSTAINED.iter().any(|(heading, _)| *heading == section)
-        || [EVERY_MILLISECOND, CONFD, MEMORY].contains(&section)
+        || [EVERY_MILLISECOND, COMMAND, CONFD, MEMORY].contains(&section)
         || TITLES.contains(&title)
 }
 
@@ -129,6 +131,10 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
         delivery(bench, &corosync, 0)?;
         many_connections(bench, &corosync, connections)?;
     }
+    bench.section(COMMAND);
+    for transport in TRANSPORT_NAMES {
+        commands(bench, transport)?;
+    }
     bench.section(CONFD);
     confd_events(bench)?;
     confd_status(bench)?;
@@ -144,6 +150,24 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
     }
     bench.section(MEMORY);
     confd_memory(bench)
+}
+
+/// Subcommands of `quorate` against the closest of corosync's tools.
+fn commands(bench: &mut Bench<'_>, (transport, transport_name): (&str, &str)) -> Outcome<()> {
+    let cluster = Host::corosync(transport, NODES)?;
+    let metric = Metric { label: "", unit: "ms", of: |sample| (TIME.of)(sample) / 1e3, ..TIME };
+    for (subcommand, tool) in [
+        ("status", "corosync-quorumtool -s"),
+        ("nodes", "corosync-cfgtool -n"),
+        ("cmap list", "corosync-cmapctl"),
+        ("cmap list nodelist.", "corosync-cmapctl nodelist."),
+    ] {
+        let lines = [format!("repeat 20 {tool}"), format!("repeat 20 quorate {subcommand}")];
+        let pair = |_: &str| lines.clone().map(Contender::new);
+        let title = format!("`{subcommand}` over {transport_name}");
+        bench.compare(&cluster, &title, pair, std::slice::from_ref(&metric))?;
+    }
+    Ok(())
 }
 
 /// Starts a server that sends HA events as fast as they are read. Also returns its TCP address and
