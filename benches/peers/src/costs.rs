@@ -1,7 +1,8 @@
 //! Instructions, system calls and heap allocations per operation.
 //!
 //! Each is what a run with many operations takes more than one with few, so that starting and
-//! connecting do not count.
+//! connecting do not count. The runs use `current_thread` without busy-polling, under callgrind and
+//! `strace -f -c`, on the daemon's core. Messages go to a stub server.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

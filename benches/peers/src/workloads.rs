@@ -22,9 +22,6 @@
 //! - **Long messages, and any messages over sockets,** on the multi-threaded runtime. A long
 //!   datagram's buffer is zeroed first. Events wake a second worker, which competes with the daemon
 //!   for a core and with the sender for the client's lock. cmap listings contend for the same lock.
-//! - **A flood of votequorum or cmap over sockets,** on a contended core. Their default message
-//!   size is below C's 1 MiB, so the server's socket holds fewer events. The server spins while that
-//!   is full. With C's size, which cpg has, the loss is gone.
 //! - **Each connection** has a driver task, a session and queues on the heap.
 //! - **`quorate status` and `quorate nodes`** show the votes and the links, which take two of
 //!   corosync's tools, and so make more connections than either. Over sockets, C connects as fast.
