@@ -82,7 +82,9 @@ async fn connect_retries_while_the_server_is_starting() {
 
     let refuse = async {
         loop {
-            listener.accept().await.unwrap().refuse(11).await.unwrap();
+            // The client may time out before it is refused.
+            let refusal = listener.accept().await.unwrap().refuse(11).await;
+            assert!(matches!(refusal, Ok(()) | Err(ConnectError::Closed { .. })), "{refusal:?}");
         }
     };
     // On a slow machine, the shortest timeout may expire before the first refusal.
