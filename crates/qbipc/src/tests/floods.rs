@@ -90,7 +90,7 @@ async fn notification_bytes_are_read_in_a_flood() {
     let reads = || wire.with(|state| state.polls + state.backlogs.len());
     for _ in 0..3 {
         let before = reads();
-        for _ in 0..10_000 / BURST {
+        for _ in 0..20_000 / BURST {
             burst(&wire, &mut reader).await;
         }
         assert!(reads() > before);
