@@ -1,5 +1,5 @@
 /*
- * What a program does that links libcmap: map get|list|nodelist|sustained N.
+ * What a program does that links libcmap: map get|list|nodelist|nodes|sustained N.
  * Prints one line of JSON, with the same keys as our client prints.
  */
 #include <poll.h>
@@ -22,23 +22,33 @@ static void get(cmap_handle_t handle, uint64_t n) {
     print(n, "");
 }
 
-/* The keys with a prefix, or all, and their values, N times, as corosync-cmapctl reads them. */
-static void list(cmap_handle_t handle, const char *prefix, uint64_t n) {
+/* Reads the keys with a prefix, or all, and their values, as corosync-cmapctl does. Returns their number. */
+static uint64_t read_keys(cmap_handle_t handle, const char *prefix) {
+    uint64_t keys = 0;
+    cmap_iter_handle_t iteration;
+    char key[CMAP_KEYNAME_MAXLEN + 1];
+    size_t len;
+    cmap_value_types_t type;
+    TRY(cmap_iter_init(handle, prefix, &iteration));
+    while (cmap_iter_next(handle, iteration, key, &len, &type) == CS_OK) {
+        char *value = malloc(len);
+        TRY(cmap_get(handle, key, value, &len, &type));
+        free(value);
+        keys++;
+    }
+    TRY(cmap_iter_finalize(handle, iteration));
+    return keys;
+}
+
+/* Those keys, and the ones with a second prefix if there is one, N times. */
+static void list(cmap_handle_t handle, const char *prefix, const char *second, uint64_t n) {
     uint64_t keys = 0;
     meter_start();
     for (uint64_t i = 0; i < n; i++) {
-        cmap_iter_handle_t iteration;
-        char key[CMAP_KEYNAME_MAXLEN + 1];
-        size_t len;
-        cmap_value_types_t type;
-        TRY(cmap_iter_init(handle, prefix, &iteration));
-        while (cmap_iter_next(handle, iteration, key, &len, &type) == CS_OK) {
-            char *value = malloc(len);
-            TRY(cmap_get(handle, key, value, &len, &type));
-            free(value);
-            keys++;
+        keys += read_keys(handle, prefix);
+        if (second) {
+            keys += read_keys(handle, second);
         }
-        TRY(cmap_iter_finalize(handle, iteration));
     }
     meter_stop();
     char more[40];
@@ -77,13 +87,15 @@ int main(int argc, char **argv) {
     if (strcmp(what, "get") == 0) {
         get(handle, n);
     } else if (strcmp(what, "list") == 0) {
-        list(handle, NULL, n);
+        list(handle, NULL, NULL, n);
     } else if (strcmp(what, "nodelist") == 0) {
-        list(handle, "nodelist.", n);
+        list(handle, "nodelist.", NULL, n);
+    } else if (strcmp(what, "nodes") == 0) {
+        list(handle, "nodelist.node.", "runtime.members.", n);
     } else if (strcmp(what, "sustained") == 0) {
         sustained(handle, n);
     } else {
-        fprintf(stderr, "usage: map get|list|nodelist|sustained N\n");
+        fprintf(stderr, "usage: map get|list|nodelist|nodes|sustained N\n");
         return 2;
     }
     return 0;

@@ -8,9 +8,10 @@ use crate::Outcome;
 use crate::contender::{Contender, Programs, Sample};
 use crate::host::Host;
 use crate::load::{MAX_BUSY_CORES, OtherProcesses};
-use crate::row::{Metric, Row, TIME, median};
+use crate::row::{CPU, Metric, Row, TIME, median};
 use crate::spread::Spread;
-use crate::workloads::{C_LOOP, is_documented};
+use crate::summary::Summary;
+use crate::workloads::C_LOOP;
 
 /// The first argument of `ours`, in the order of the table's columns.
 const RUNTIMES: [&str; 2] = ["multi", "current"];
@@ -18,21 +19,21 @@ const RUNTIMES: [&str; 2] = ["multi", "current"];
 pub(crate) struct Bench<'a> {
     programs: &'a Programs,
     rounds: usize,
-    selection: Selection,
+    /// Selects the workloads whose heading or title contains it.
+    only: String,
     section: &'static str,
-    rows: Vec<Row>,
-    spread: Spread,
-    samples: Map<String, Value>,
-    /// The workloads that ran while other processes were busy.
-    disturbed: Vec<String>,
+    results: Results,
 }
 
-/// Which workloads run.
-pub(crate) enum Selection {
-    All,
-    Documented,
-    /// Those whose heading or title contains the text.
-    Only(String),
+/// What a run has measured.
+#[derive(Default)]
+pub(crate) struct Results {
+    pub(crate) rows: Vec<Row>,
+    pub(crate) summary: Summary,
+    pub(crate) spread: Spread,
+    pub(crate) samples: Map<String, Value>,
+    /// The workloads that ran while other processes were busy.
+    pub(crate) disturbed: Vec<String>,
 }
 
 /// The samples of one workload: `[theirs, ours]` for each runtime.
@@ -42,17 +43,8 @@ pub(crate) struct Comparison {
 }
 
 impl<'a> Bench<'a> {
-    pub(crate) fn new(programs: &'a Programs, rounds: usize, selection: Selection) -> Self {
-        Self {
-            programs,
-            rounds,
-            selection,
-            section: "",
-            rows: Vec::new(),
-            spread: Spread::default(),
-            samples: Map::new(),
-            disturbed: Vec::new(),
-        }
+    pub(crate) fn new(programs: &'a Programs, rounds: usize, only: String) -> Self {
+        Self { programs, rounds, only, section: "", results: Results::default() }
     }
 
     pub(crate) fn programs(&self) -> &'a Programs {
@@ -64,31 +56,13 @@ impl<'a> Bench<'a> {
         self.section = heading;
     }
 
-    /// Fails if other processes were busy during any workload.
-    pub(crate) fn check_undisturbed(&self) -> Outcome<()> {
-        if self.disturbed.is_empty() {
-            return Ok(());
-        }
-        let workloads = self.disturbed.join("; ");
-        Err(format!("the file is unchanged, because other processes were busy: {workloads}").into())
-    }
-
-    pub(crate) fn finish(self) -> (Vec<Row>, Spread, Map<String, Value>) {
-        (self.rows, self.spread, self.samples)
-    }
-
-    /// Returns whether only the documented workloads run.
-    pub(crate) fn is_documenting(&self) -> bool {
-        matches!(self.selection, Selection::Documented)
+    pub(crate) fn finish(self) -> Results {
+        self.results
     }
 
     /// Returns whether a workload is selected.
     pub(crate) fn wants(&self, title: &str) -> bool {
-        match &self.selection {
-            Selection::All => true,
-            Selection::Documented => is_documented(self.section, title),
-            Selection::Only(text) => format!("{}: {title}", self.section).contains(text),
-        }
+        format!("{}: {title}", self.section).contains(&self.only)
     }
 
     /// Compares `ours RUNTIME CASE` on each runtime with another program.
@@ -102,6 +76,18 @@ impl<'a> Bench<'a> {
         let pair =
             |runtime: &str| [theirs.into(), format!("ours {runtime} {case}")].map(Contender::new);
         self.compare(host, title, pair, metrics).map(drop)
+    }
+
+    /// Compares two cases of `ours` on each runtime: the second with the first.
+    pub(crate) fn against_ourselves(
+        &mut self,
+        host: &Host,
+        title: &str,
+        cases: [&str; 2],
+    ) -> Outcome<()> {
+        let pair =
+            |runtime: &str| cases.map(|case| Contender::new(format!("ours {runtime} {case}")));
+        self.compare(host, title, pair, &[TIME, CPU]).map(drop)
     }
 
     /// Runs `[theirs, ours]` for each runtime, and adds a row for each metric. Returns `None` if the
@@ -121,25 +107,25 @@ impl<'a> Bench<'a> {
         let pairs = RUNTIMES.map(pair);
         let all_samples = self.run_rounds(host, pairs.as_flattened())?;
         if let Some(samples) = all_samples.get(&Contender::new(C_LOOP)) {
-            self.spread.add(self.section, median(samples.iter().map(TIME.of)));
+            self.results.spread.add(self.section, median(samples.iter().map(TIME.of)));
         }
         let mut runtimes = Vec::new();
         for (runtime, pair) in RUNTIMES.iter().zip(&pairs) {
             let samples = pair.each_ref().map(|contender| all_samples[contender].clone());
             for (contender, samples) in pair.iter().zip(&samples) {
                 let key = format!("{}: {title}: {runtime}: {}", self.section, contender.name());
-                self.samples.insert(key, samples.iter().map(Sample::json).collect());
+                self.results.samples.insert(key, samples.iter().map(Sample::json).collect());
             }
             runtimes.push(samples);
         }
         let busy = others.busy_cores()?;
-        if busy > MAX_BUSY_CORES && self.is_documenting() {
+        if busy > MAX_BUSY_CORES {
             let workload = format!("{}: {title} ({busy:.2} cores)", self.section);
             eprintln!("other processes were busy during {workload}");
-            self.disturbed.push(workload);
+            self.results.disturbed.push(workload);
         }
         let comparison = Comparison { title: title.into(), runtimes };
-        metrics.iter().for_each(|metric| self.add(&comparison, metric));
+        self.add(&comparison, metrics);
         Ok(Some(comparison))
     }
 
@@ -165,10 +151,12 @@ impl<'a> Bench<'a> {
     pub(crate) fn scaling(&mut self, title: &str, [small, large]: [Comparison; 2], of: &Metric) {
         let pairs = small.runtimes.into_iter().zip(large.runtimes);
         let runtimes = pairs.map(|([_, small], [_, large])| [small, large]).collect();
-        self.add(&Comparison { title: title.into(), runtimes }, of);
+        self.add(&Comparison { title: title.into(), runtimes }, std::slice::from_ref(of));
     }
 
-    fn add(&mut self, comparison: &Comparison, metric: &Metric) {
-        self.rows.push(Row::new(self.section, &comparison.title, metric, &comparison.runtimes));
+    fn add(&mut self, Comparison { title, runtimes }: &Comparison, metrics: &[Metric]) {
+        let rows = metrics.iter().map(|metric| Row::new(self.section, title, metric, runtimes));
+        self.results.rows.extend(rows);
+        self.results.summary.add(self.section, title, metrics, &runtimes[0]);
     }
 }

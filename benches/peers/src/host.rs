@@ -34,6 +34,11 @@ enum Daemons {
 impl Host {
     /// Starts a cluster, and waits until all nodes are members.
     pub(crate) fn corosync(transport: &str, nodes: usize) -> Outcome<Self> {
+        Self::corosync_with(transport, nodes, "")
+    }
+
+    /// Like [`corosync`](Self::corosync), with another section in the configuration.
+    pub(crate) fn corosync_with(transport: &str, nodes: usize, section: &str) -> Outcome<Self> {
         let qb_ipc_type = match transport {
             "shm" => QbIpcType::Shm,
             "socket" => QbIpcType::Socket,
@@ -47,6 +52,7 @@ impl Host {
                 (1..=nodes).map(|node| Arc::clone(network.namespace(node))).collect(),
             ),
         };
+        let config = config.section(section);
         let daemons: Vec<_> =
             namespaces.iter().map(|node| Corosync::new(&config, Arc::clone(node))).collect();
         daemons.iter().for_each(Corosync::start);

@@ -1,10 +1,10 @@
 //! Measures quorate's clients against others on the same daemons, in alternating runs:
-//! `peers [--rounds N] [--connections N] [--only TEXT | --update FILE]`.
+//! `peers [--rounds N] [--connections N] [--max-msg-size BYTES] [--only TEXT | --update FILE]`.
 //!
-//! Prints tables. `--update` runs the documented workloads, and puts their tables between the markers
-//! of a file, unless the machine is busy before or during any of them. `--only` selects the workloads
-//! whose title contains the text; `--only instructions` selects the instruction counts. Every sample
-//! goes to `results.json`, beside the programs.
+//! Prints tables. `--update` also puts their summary between the markers of a file, unless the machine
+//! is busy before or during any workload. `--only` selects the workloads whose title contains the text;
+//! `--only instructions` selects the instruction counts. `--max-msg-size` replaces our default in the
+//! sustained events of votequorum and cmap. Every sample goes to `results.json`, beside the programs.
 
 mod bench;
 mod contender;
@@ -14,6 +14,7 @@ mod load;
 mod row;
 mod setting;
 mod spread;
+mod summary;
 mod wake_up;
 mod workloads;
 
@@ -23,7 +24,7 @@ use std::process::ExitCode;
 
 use serde_json::json;
 
-use crate::bench::{Bench, Selection};
+use crate::bench::{Bench, Results};
 use crate::contender::Programs;
 
 /// Any error ends the program.
@@ -44,6 +45,7 @@ fn main() -> ExitCode {
 fn run() -> Outcome<()> {
     let mut rounds = 5;
     let mut connections = 1000;
+    let mut max_msg_size = None;
     let mut only = None;
     let mut update = None;
     let mut arguments = std::env::args().skip(1);
@@ -52,12 +54,13 @@ fn run() -> Outcome<()> {
         match argument.as_str() {
             "--rounds" => rounds = value.parse()?,
             "--connections" => connections = value.parse()?,
+            "--max-msg-size" => max_msg_size = Some(value.parse()?),
             "--only" => only = Some(value),
             "--update" => update = Some(PathBuf::from(value)),
             _ => return Err(USAGE.into()),
         }
     }
-    if rounds == 0 || (only.is_some() && update.is_some()) {
+    if rounds == 0 || (update.is_some() && (only.is_some() || max_msg_size.is_some())) {
         return Err(USAGE.into());
     }
     let busy_cores = if let Some(file) = &update {
@@ -70,21 +73,14 @@ fn run() -> Outcome<()> {
     let programs = Programs::find()?;
     let setting = setting::describe(rounds, busy_cores, wake_up::measure()?);
     eprintln!("{setting}");
-    let selection = match (&only, &update) {
-        (Some(text), _) => Selection::Only(text.clone()),
-        (None, Some(_)) => Selection::Documented,
-        (None, None) => Selection::All,
-    };
-    let mut bench = Bench::new(&programs, rounds, selection);
+    let mut bench = Bench::new(&programs, rounds, only.clone().unwrap_or_default());
     let completed = match only.as_deref() {
         Some(INSTRUCTIONS) => Ok(()),
-        _ => workloads::all(&mut bench, connections),
+        _ => workloads::all(&mut bench, connections, max_msg_size),
     };
-    // A failure is reported last, so that the rows measured so far are still printed.
-    let completed = completed.and_then(|()| bench.check_undisturbed());
     let counted = update.is_none() && only.as_deref().is_none_or(|only| only == INSTRUCTIONS);
     let costs = if counted && completed.is_ok() { costs::all(&programs)? } else { Vec::new() };
-    let (rows, spread, samples) = bench.finish();
+    let Results { rows, summary, spread, samples, disturbed } = bench.finish();
     if completed.is_ok() && rows.is_empty() && costs.is_empty() {
         return Err("--only matches no workload".into());
     }
@@ -98,17 +94,23 @@ fn run() -> Outcome<()> {
     let path = programs.dir().join("results.json");
     fs::write(&path, format!("{results:#}\n"))?;
     eprintln!("all samples: {}", path.display());
+    // A failure is reported last, so that the rows measured so far are still printed.
     completed?;
-    match update {
-        Some(file) => put_between_markers(&file, &tables),
-        None => Ok(()),
+    let Some(file) = update else { return Ok(()) };
+    if !disturbed.is_empty() {
+        let workloads = disturbed.join("; ");
+        return Err(format!(
+            "the file is unchanged, because other processes were busy: {workloads}"
+        )
+        .into());
     }
+    put_between_markers(&file, &format!("{setting}{}", summary.tables(&spread)))
 }
 
 /// Selects the counts, which unlike times are the same on a busy machine.
 const INSTRUCTIONS: &str = "instructions";
 
-const USAGE: &str = "usage: peers [--rounds N] [--connections N] [--only TEXT | --update FILE]";
+const USAGE: &str = "usage: peers [--rounds N] [--connections N] [--max-msg-size BYTES] [--only TEXT | --update FILE]";
 
 const BEGIN: &str = "<!-- printed by benches/peers/run: begin -->\n";
 const END: &str = "<!-- printed by benches/peers/run: end -->";

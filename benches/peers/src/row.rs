@@ -1,4 +1,4 @@
-//! The rows of the tables: medians, ratios and their spread.
+//! The rows of the detailed tables: medians, ratios and their spread.
 
 use std::fmt::Write;
 
@@ -19,6 +19,12 @@ pub(crate) struct Metric {
     pub(crate) of: fn(&Sample) -> f64,
     /// Whether the daemon's load can bound this figure.
     pub(crate) shows_load: bool,
+}
+
+impl Metric {
+    pub(crate) fn is_memory(&self) -> bool {
+        self.unit == "KiB"
+    }
 }
 
 /// Elapsed time per operation.
@@ -57,14 +63,7 @@ impl Row {
             both(metric.of).map(|value| format!("{} {}", short(value), metric.unit));
         let mut cells = vec![format!("{title}{}", metric.label), ours, theirs];
         let shown = if section == COMMAND { 1 } else { runtimes.len() };
-        cells.extend(runtimes.iter().take(shown).map(|[theirs, ours]| {
-            // Skipping events is no way to be fast.
-            let missed: f64 = ours.iter().map(|sample| sample.get("missed").max(0.0)).sum();
-            if missed > 0.0 {
-                return format!("missed {missed}");
-            }
-            ratio(ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b)))
-        }));
+        cells.extend(runtimes.iter().take(shown).map(|samples| ratio(metric, samples)));
         let [theirs, ours] = both(Sample::daemon_load);
         if ![COMMAND, MEMORY].contains(&section) {
             cells.push(if metric.shows_load {
@@ -105,8 +104,14 @@ pub(crate) fn median(numbers: impl Iterator<Item = f64>) -> f64 {
     numbers.get(numbers.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-/// `MEDIAN (MIN–MAX)`.
-fn ratio(ratios: impl Iterator<Item = f64> + Clone) -> String {
+/// Ours divided by theirs in each round, as `MEDIAN (MIN–MAX)`.
+pub(crate) fn ratio(metric: &Metric, [theirs, ours]: &[Vec<Sample>; 2]) -> String {
+    // Skipping events is no way to be fast.
+    let missed: f64 = ours.iter().map(|sample| sample.get("missed").max(0.0)).sum();
+    if missed > 0.0 {
+        return format!("missed {missed}");
+    }
+    let ratios = ours.iter().zip(theirs).map(|(a, b)| (metric.of)(a) / (metric.of)(b));
     let min = ratios.clone().fold(f64::NAN, f64::min);
     let max = ratios.clone().fold(f64::NAN, f64::max);
     format!("{:.2} ({min:.2}–{max:.2})", median(ratios))

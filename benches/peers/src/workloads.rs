@@ -61,6 +61,8 @@ const SUSTAINED: [(&str, Placement); 3] = [
     ("Sustained events beside a busy process", Placement::BesideBusy),
 ];
 const EVERY_MILLISECOND: &str = "One message every millisecond";
+const CALLS: [&str; 2] =
+    ["Calls and messages over shared memory", "Calls and messages over sockets"];
 const CONFD: &str = "ConfD";
 
 /// The transports, as corosync and as the tables name them.
@@ -76,75 +78,57 @@ enum Placement {
     BesideBusy,
 }
 
-/// Returns whether `--update` runs and documents a workload.
-pub(crate) fn is_documented(section: &str, title: &str) -> bool {
-    const TITLES: [&str; 13] = [
-        "one call, busy-polling",
-        "one call, not busy-polling",
-        "two joined calls",
-        "128 calls in flight",
-        "32 calls in flight from one task",
-        "all of cmap",
-        "cmap by prefix",
-        CROWDED_LISTING,
-        "connect and close",
-        "64 B messages",
-        "64 KiB messages",
-        "own message back",
-        "1000 connections",
-    ];
-    SUSTAINED.iter().any(|(heading, _)| *heading == section)
-        || [EVERY_MILLISECOND, COMMAND, CONFD, MEMORY].contains(&section)
-        || TITLES.contains(&title)
-}
-
 /// The time from sending a message to receiving it.
 const MEDIAN: Metric =
     Metric { label: ", median delay", of: |sample| sample.get("p50_ns") / 1e3, ..TIME };
 const P99: Metric =
     Metric { label: ", 99th percentile", of: |sample| sample.get("p99_ns") / 1e3, ..CPU };
 
-pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
+pub(crate) fn all(
+    bench: &mut Bench<'_>,
+    connections: u32,
+    max_msg_size: Option<u32>,
+) -> Outcome<()> {
     for (heading, placement) in SUSTAINED {
         bench.section(heading);
         for transport in TRANSPORT_NAMES {
-            sustained(bench, transport, placement)?;
+            sustained(bench, transport, placement, max_msg_size)?;
         }
     }
     bench.section(EVERY_MILLISECOND);
     for (transport, title) in TRANSPORT_NAMES {
         every_millisecond(bench, &Host::corosync(transport, 1)?, title)?;
     }
-    for (transport, heading) in [
-        ("shm", "Calls and messages over shared memory"),
-        ("socket", "Calls and messages over sockets"),
-    ] {
+    for ((transport, transport_name), heading) in TRANSPORT_NAMES.into_iter().zip(CALLS) {
         bench.section(heading);
-        crowded_listing(bench, transport)?;
         let corosync = Host::corosync(transport, 1)?;
         calls(bench, &corosync)?;
+        crowded_listing(bench, transport)?;
+        nodes_beside_a_flood(bench, transport)?;
         notifications(bench, &corosync)?;
         messages(bench, &corosync)?;
         delivery(bench, &corosync, 0)?;
-        many_connections(bench, &corosync, connections)?;
+        many_connections(bench, &corosync, transport_name, connections)?;
     }
     bench.section(COMMAND);
     for transport in TRANSPORT_NAMES {
         commands(bench, transport)?;
     }
+    bench.section("Recording and replay");
+    for transport in TRANSPORT_NAMES {
+        recording(bench, transport)?;
+    }
     bench.section(CONFD);
     confd_events(bench)?;
-    confd_status(bench)?;
-    if !bench.is_documenting() {
-        bench.section("Three nodes");
-        let cluster = Host::corosync("shm", NODES)?;
-        members(bench, &cluster)?;
-        delivery(bench, &cluster, 1)?;
-        state_exchange(bench, &cluster)?;
-        drop(cluster);
-        bench.section("Other conditions");
-        placement(bench)?;
-    }
+    confd_commands(bench)?;
+    bench.section("Three nodes");
+    let cluster = Host::corosync("shm", NODES)?;
+    members(bench, &cluster)?;
+    delivery(bench, &cluster, 1)?;
+    state_exchange(bench, &cluster)?;
+    drop(cluster);
+    bench.section("Other conditions");
+    placement(bench)?;
     bench.section(MEMORY);
     confd_memory(bench)
 }
@@ -152,17 +136,34 @@ pub(crate) fn all(bench: &mut Bench<'_>, connections: u32) -> Outcome<()> {
 /// Subcommands of `quorate` against the closest of corosync's tools.
 fn commands(bench: &mut Bench<'_>, (transport, transport_name): (&str, &str)) -> Outcome<()> {
     let cluster = Host::corosync(transport, NODES)?;
-    let metric = Metric { label: "", unit: "ms", of: |sample| (TIME.of)(sample) / 1e3, ..TIME };
     for (subcommand, tool) in [
         ("status", "corosync-quorumtool -s"),
         ("nodes", "corosync-cfgtool -n"),
         ("cmap list", "corosync-cmapctl"),
         ("cmap list nodelist.", "corosync-cmapctl nodelist."),
     ] {
-        let lines = [format!("repeat 20 {tool}"), format!("repeat 20 quorate {subcommand}")];
+        let lines = [format!("repeat 100 {tool}"), format!("repeat 100 quorate {subcommand}")];
         let pair = |_: &str| lines.clone().map(Contender::new);
         let title = format!("`{subcommand}` over {transport_name}");
-        bench.compare(&cluster, &title, pair, std::slice::from_ref(&metric))?;
+        bench.compare(&cluster, &title, pair, &[TIME, CPU])?;
+    }
+    Ok(())
+}
+
+/// Calls through a recorder, and against its capture, compared with our own direct calls.
+fn recording(bench: &mut Bench<'_>, (transport, transport_name): (&str, &str)) -> Outcome<()> {
+    let real_time = Host::corosync(transport, 1)?;
+    let ordinary = Host::corosync_with(transport, 1, "system {\n  sched_rr: no\n}")?;
+    for (host, priority) in [(&real_time, ""), (&ordinary, ", no real-time priority")] {
+        for (title, direct, case) in [
+            ("a recorded call", "rtt 2000", "recorded-rtt 2000"),
+            ("a recorded listing", "map-nodelist 100", "recorded-nodelist 100"),
+            ("a call in a strict replay", "rtt 2000", "strict-rtt 2000"),
+            ("a call in a timed replay", "rtt 2000", "timed-rtt 2000"),
+        ] {
+            let title = format!("{title} over {transport_name}{priority}");
+            bench.against_ourselves(host, &title, [direct, case])?;
+        }
     }
     Ok(())
 }
@@ -206,22 +207,29 @@ fn confd_memory(bench: &mut Bench<'_>) -> Outcome<()> {
     bench.compare(&server, "10 million ConfD events vs 1 million", pair, &[PEAK]).map(drop)
 }
 
-fn confd_status(bench: &mut Bench<'_>) -> Outcome<()> {
+fn confd_commands(bench: &mut Bench<'_>) -> Outcome<()> {
     const N: u32 = 10_000;
     let (server, address) = Host::server(&bench.programs().path("server"), &["confd"])?;
     let theirs = format!("blocking-confd status {N} {address}");
     let ours = format!("confd-status {N} {address}");
-    bench.versus(&server, "status over TCP", [&theirs, &ours], &[TIME, CPU])
+    bench.versus(&server, "status over TCP", [&theirs, &ours], &[TIME, CPU])?;
+    for (title, cases) in [
+        ("connect vs without the listener's check", ["confd-connect-any", "confd-connect"]),
+        ("a `Holder` opens and closes vs bare commands", ["confd-roles", "confd-holder"]),
+    ] {
+        let [theirs, ours] = cases.map(|case| format!("{case} 300 {address}"));
+        bench.against_ourselves(&server, title, [&theirs, &ours])?;
+    }
+    Ok(())
 }
 
 /// Messages from a C sender, so far apart that the receiver goes to sleep after each.
 ///
-/// The sender sets the elapsed time, and the delays are too noisy to compare. So only the processor
-/// time gets a row.
+/// The sender sets the elapsed time, so the time that counts is the delay.
 fn every_millisecond(bench: &mut Bench<'_>, host: &Host, title: &str) -> Outcome<()> {
     const N: u32 = 1000;
     const INTERVAL_NS: u32 = 1_000_000;
-    let metrics = [CPU];
+    let metrics = [MEDIAN, CPU];
     let paced = |receiver: &str| {
         let sender = format!("group pace {N} {INTERVAL_NS}");
         Contender::new(format!("{receiver} latency {N}")).and(0, sender)
@@ -275,11 +283,25 @@ fn crowded_listing(bench: &mut Bench<'_>, transport: &str) -> Outcome<()> {
     bench.versus(&host, CROWDED_LISTING, NODE_LISTING, &[TIME, CPU])
 }
 
+/// The nodes and their state, while a C program keeps corosync busy with cpg messages.
+fn nodes_beside_a_flood(bench: &mut Bench<'_>, transport: &str) -> Outcome<()> {
+    const TITLE: &str = "the node list beside a cpg flood";
+    if !bench.wants(TITLE) {
+        return Ok(());
+    }
+    let cluster = Host::corosync(transport, NODES)?;
+    let mut flood = cluster.command(bench.programs().path("group"));
+    flood.args(["flood", "1000000000", "1024", "1", "1000000000"]);
+    let _flood = Background::start(flood)?;
+    bench.versus(&cluster, TITLE, ["map nodes 20", "map-nodes 20"], &[TIME, CPU])
+}
+
 /// Events from a libqb server that sends as fast as it can.
 fn sustained(
     bench: &mut Bench<'_>,
     (transport, transport_name): (&str, &str),
     placement: Placement,
+    max_msg_size: Option<u32>,
 ) -> Outcome<()> {
     const N: &str = "300000";
     for (service, c, ours) in [
@@ -296,8 +318,9 @@ fn sustained(
         let processor = (placement == Placement::OneCore).then_some("0");
         processor.map(|processor| server.run_on(processor)).transpose()?;
         let _busy = (placement == Placement::BesideBusy).then(|| keep_busy(&server)).transpose()?;
+        let size = max_msg_size.map(|bytes| bytes.to_string()).unwrap_or_default();
         let pair = |runtime: &str| {
-            [format!("{c} sustained {N}"), format!("ours {runtime} {ours} {N}")]
+            [format!("{c} sustained {N}"), format!("ours {runtime} {ours} {N} {size}")]
                 .map(|line| Contender::new(line).on(processor))
         };
         bench.compare(&server, &title, pair, &[TIME, CPU])?;
@@ -343,11 +366,8 @@ fn messages(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
             )?;
         }
         if bytes != 1024 {
-            let cases = [ours, format!("view-flood {load}")];
-            let pair = |runtime: &str| {
-                cases.each_ref().map(|c| Contender::new(format!("ours {runtime} {c}")))
-            };
-            bench.compare(host, &format!("{size} messages, views vs plain cpg"), pair, &[TIME])?;
+            let title = format!("{size} messages, views vs plain cpg");
+            bench.against_ourselves(host, &title, [&ours, &format!("view-flood {load}")])?;
         }
     }
     bench.versus(
@@ -382,7 +402,12 @@ fn delivery(bench: &mut Bench<'_>, host: &Host, node: usize) -> Outcome<()> {
     Ok(())
 }
 
-fn many_connections(bench: &mut Bench<'_>, host: &Host, n: u32) -> Outcome<()> {
+fn many_connections(
+    bench: &mut Bench<'_>,
+    host: &Host,
+    transport_name: &str,
+    n: u32,
+) -> Outcome<()> {
     const fn each(label: &'static str, of: fn(&crate::contender::Sample) -> f64) -> Metric {
         Metric { label, unit: "KiB", of, shows_load: false }
     }
@@ -394,7 +419,8 @@ fn many_connections(bench: &mut Bench<'_>, host: &Host, n: u32) -> Outcome<()> {
         each(", shared memory allocated", |s| s.get("daemon_kib") / s.get("connections")),
     ];
     let case = format!("tracked {n} 20");
-    bench.versus(host, &format!("{n} connections"), [&format!("client {case}"), &case], &metrics)
+    let title = format!("{n} connections over {transport_name}");
+    bench.versus(host, &title, [&format!("client {case}"), &case], &metrics)
 }
 
 /// Every member is a process that sends its share, and receives all messages.

@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use confd_ha::role::{Goal, Holder, Report};
 use confd_ha::{Builder, Client, Event, Events, HaEvent};
 use serde_json::Value;
 
@@ -17,6 +18,52 @@ pub(crate) async fn status(endpoint: &str, n: u64) -> Outcome<Value> {
         client.status().await?;
     }
     meter.stop();
+    Ok(meter.line(n))
+}
+
+/// N connections, with or without the check of who listens.
+pub(crate) async fn connect(endpoint: &str, is_checked: bool, n: u64) -> Outcome<Value> {
+    let builder = builder(endpoint).token("token").trust_any_listener(!is_checked);
+    let mut meter = Meter::new();
+    meter.start();
+    for _ in 0..n {
+        builder.clone().connect().await?;
+    }
+    meter.stop();
+    Ok(meter.line(n))
+}
+
+/// Opens the daemon as a primary and closes it N times, with the fewest commands that do so.
+pub(crate) async fn roles(endpoint: &str, n: u64) -> Outcome<Value> {
+    let builder = builder(endpoint).token("token");
+    let client = builder.clone().connect().await?;
+    let mut meter = Meter::new();
+    meter.start();
+    for _ in 0..n {
+        client.be_primary("n1").await?;
+        builder.set_read_only(false).await?;
+        builder.set_read_only(true).await?;
+        client.be_none().await?;
+    }
+    meter.stop();
+    Ok(meter.line(n))
+}
+
+/// Like [`roles`], with a holder, which confirms each step.
+pub(crate) async fn holder(endpoint: &str, n: u64) -> Outcome<Value> {
+    let builder = Holder::builder(builder(endpoint).token("token"), "n1");
+    let mut holder = builder.handover(Duration::ZERO).spawn();
+    holder.wait_for(Report::is_at_goal).await?;
+    let mut meter = Meter::new();
+    meter.start();
+    for _ in 0..n {
+        for goal in [Goal::Primary, Goal::Closed] {
+            holder.set_goal(goal);
+            holder.wait_for(Report::is_at_goal).await?;
+        }
+    }
+    meter.stop();
+    holder.close().await?;
     Ok(meter.line(n))
 }
 

@@ -12,6 +12,7 @@ mod memory;
 #[path = "../shared/meter.rs"]
 mod meter;
 mod notifications;
+mod recorded;
 mod sustained;
 mod tracked;
 mod trigger;
@@ -29,14 +30,16 @@ pub(crate) type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 
 const USAGE: &str = "usage: ours multi|multi-main|current|current-main CASE
 cases: rtt|rtt-parking|rtt-bare|pairs|pipeline|buffered|connect|connect-1m|stream|latency N
-       sustained|group-sustained|map-sustained N
-       map-get|map-pipeline|map-fill|map-list|map-nodelist N
+       sustained|group-sustained|map-sustained N [SIZE]
+       recorded-rtt|recorded-nodelist|strict-rtt|timed-rtt N
+       map-get|map-pipeline|map-fill|map-list|map-nodelist|map-nodes N
        drain|tracked|group-drain N ROUNDS
        group-echo|group-send N SIZE
        group-flood N SIZE MEMBERS TOTAL TASKS
        view-flood|view-state N SIZE MEMBERS TOTAL
        changes
-       confd-status|confd-events|confd-heartbeats N ADDRESS|PATH";
+       confd-status|confd-events|confd-heartbeats N ADDRESS|PATH
+       confd-connect|confd-connect-any|confd-roles|confd-holder N ADDRESS|PATH";
 
 fn main() -> Outcome<()> {
     let mut arguments = std::env::args().skip(1);
@@ -60,6 +63,14 @@ fn main() -> Outcome<()> {
 async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
     match (case.as_str(), &arguments[..]) {
         ("confd-status", [n, endpoint]) => return confd::status(endpoint, n.parse()?).await,
+        ("confd-connect", [n, endpoint]) => {
+            return confd::connect(endpoint, true, n.parse()?).await;
+        }
+        ("confd-connect-any", [n, endpoint]) => {
+            return confd::connect(endpoint, false, n.parse()?).await;
+        }
+        ("confd-roles", [n, endpoint]) => return confd::roles(endpoint, n.parse()?).await,
+        ("confd-holder", [n, endpoint]) => return confd::holder(endpoint, n.parse()?).await,
         ("confd-events", [n, endpoint]) => return confd::events(endpoint, None, n.parse()?).await,
         ("confd-heartbeats", [n, endpoint]) => {
             return confd::events(endpoint, Some(confd::HEARTBEAT), n.parse()?).await;
@@ -79,9 +90,20 @@ async fn run(case: String, arguments: Vec<String>) -> Outcome<Value> {
         ("connect-1m", &[n]) => calls::connect(&votes.max_msg_size(1 << 20), n).await,
         ("drain", &[n, rounds]) => notifications::drain(n, rounds).await,
         ("stream", &[n]) => notifications::stream(&votes, n).await,
-        ("sustained", &[n]) => sustained::votequorum(n).await,
-        ("group-sustained", &[n]) => sustained::cpg(n).await,
-        ("map-sustained", &[n]) => sustained::cmap(n).await,
+        ("sustained", &[n]) => sustained::votequorum(&votes, n).await,
+        ("sustained", &[n, size]) => {
+            sustained::votequorum(&votes.max_msg_size(size.try_into()?), n).await
+        }
+        ("group-sustained", &[n, ..]) => sustained::cpg(n).await,
+        ("map-sustained", &[n]) => sustained::cmap(&map, n).await,
+        ("map-sustained", &[n, size]) => {
+            sustained::cmap(&map.max_msg_size(size.try_into()?), n).await
+        }
+        ("recorded-rtt", &[n]) => recorded::rtt(n).await,
+        ("recorded-nodelist", &[n]) => recorded::nodelist(n).await,
+        ("strict-rtt", &[n]) => recorded::strict_replay(n).await,
+        ("timed-rtt", &[n]) => recorded::timed_replay(n).await,
+        ("map-nodes", &[n]) => maps::nodes(&map, n).await,
         ("changes", []) => notifications::changes(&votes).await,
         ("tracked", &[n, rounds]) => tracked::tracked(&votes, n, rounds).await,
         ("map-get", &[n]) => maps::get(&map, n).await,

@@ -73,3 +73,15 @@ pub(crate) async fn list(builder: &Builder, prefix: &str, n: u64) -> Outcome<Val
     line["keys"] = keys.into();
     Ok(line)
 }
+
+/// The configured nodes and their state, N times.
+pub(crate) async fn nodes(builder: &Builder, n: u64) -> Outcome<Value> {
+    let client = builder.connect().await?;
+    let mut meter = Meter::new();
+    meter.start();
+    for _ in 0..n {
+        client.configured_nodes().await?;
+    }
+    meter.stop();
+    Ok(meter.line(n))
+}

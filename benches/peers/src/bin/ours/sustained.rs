@@ -7,8 +7,8 @@ use crate::groups::{ENDED, GROUP};
 use crate::meter::Meter;
 use crate::notifications::take;
 
-pub(crate) async fn votequorum(n: u64) -> Outcome<Value> {
-    let client = votequorum::Client::connect().await?;
+pub(crate) async fn votequorum(builder: &votequorum::Builder, n: u64) -> Outcome<Value> {
+    let client = builder.connect().await?;
     let mut track = client.track(votequorum::TrackFlags::CHANGES_ONLY, 1).await?;
     let mut meter = Meter::new();
     meter.start();
@@ -35,9 +35,9 @@ pub(crate) async fn cpg(n: u64) -> Outcome<Value> {
 
 /// After a lag the client reads the values again, which `flood` cannot answer: the rest counts as
 /// missed.
-pub(crate) async fn cmap(n: u64) -> Outcome<Value> {
+pub(crate) async fn cmap(builder: &corosync_cmap::Builder, n: u64) -> Outcome<Value> {
     const KEY: &str = "bench.key";
-    let client = corosync_cmap::Client::connect().await?;
+    let client = builder.connect().await?;
     let mut changes = client.watch(KEY).await?;
     let (mut meter, mut came) = (Meter::new(), 0);
     meter.start();
