@@ -95,6 +95,10 @@ pub(super) enum Limit {
 
 impl Limit {
     pub(super) const BATCH: Self = Self::UntilPaused(MAX_EVENTS);
+
+    /// As many as tokio lets a reader take in one turn. With more, the driver would fill the queue of
+    /// any reader on its thread.
+    pub(super) const TURN: Self = Self::UntilPaused(128);
 }
 
 /// The result of [`Link::stage`].
@@ -304,7 +308,7 @@ impl Link {
             }
             *received += len as u64;
             *unpolled = unpolled.saturating_add(1);
-            moderation.record_event();
+            moderation.record_event(len);
             if *received >= limit {
                 break;
             }

@@ -13,11 +13,17 @@ use crate::runtime::{Connection, Timer};
 /// How long events accumulate in a flood.
 const TICK: Duration = Duration::from_micros(100);
 
+/// A tick lasts one [`TICK`] for this many events of the previous one, up to [`MAX_TICK`]. Only a very
+/// dense flood thus gets longer ticks, and a sender that waits for its events does not slow down further.
+const EVENTS_PER_TICK: i32 = 64;
+const MAX_TICK: Duration = Duration::from_micros(400);
+
 /// A flood begins with this many events in [`ENTRY_TIME`].
 const ENTRY_EVENTS: i32 = 32;
 const ENTRY_TIME: Duration = Duration::from_micros(500);
 
-/// A flood ends with a tick that finds fewer events than this.
+/// A flood ends when two ticks in a row find fewer events than this. One is no sign: on a shared
+/// processor, receiving can outlast a tick, and the daemon has not run meanwhile.
 const MIN_PER_TICK: i32 = 8;
 
 /// This many events are no sign of a flood after a request, or after a flood that has ended at once.
@@ -28,11 +34,15 @@ const BACKOFF: i32 = 1024;
 pub(super) struct Moderation {
     /// The events since `since`, or in a flood since the last tick. Negative during a backoff.
     events: i32,
+    /// Their size, in a flood.
+    bytes: usize,
     since: Option<Instant>,
     /// Set in a flood, while no event wakes the driver.
     timer: Option<Timer>,
     /// The ticks of this flood so far.
     ticks: u32,
+    /// Whether the previous tick has found too few events.
+    was_sparse: bool,
 }
 
 impl Moderation {
@@ -42,8 +52,9 @@ impl Moderation {
     }
 
     #[inline]
-    pub(super) fn record_event(&mut self) {
+    pub(super) fn record_event(&mut self, len: usize) {
         self.events = self.events.saturating_add(1);
+        self.bytes = self.bytes.saturating_add(len);
     }
 
     #[inline]
@@ -67,20 +78,32 @@ impl Moderation {
         if may_wait {
             ready!(timer.poll_expired(cx))?;
             // The events are those that were received after the previous tick.
-            let goes_on = self.ticks == 0 || self.events >= MIN_PER_TICK;
-            if goes_on && timer.start(TICK).is_ok() {
+            let is_sparse = self.ticks > 0 && self.events < MIN_PER_TICK;
+            let has_ended = is_sparse && self.was_sparse;
+            if !has_ended && timer.start(self.next_tick(connection)).is_ok() {
                 self.events = self.events.min(0);
+                self.bytes = 0;
+                self.was_sparse = is_sparse;
                 self.ticks = self.ticks.saturating_add(1);
                 return Poll::Ready(Ok(true));
             }
         }
-        if self.ticks <= 1 {
+        if self.ticks <= 2 {
             self.events = -BACKOFF;
         }
         self.timer = None;
         // epoll then reports whatever has arrived meanwhile, including the end of the connection.
         connection.register_events()?;
         Poll::Ready(Ok(false))
+    }
+
+    /// A tick stays short if a longer one could fill the channel, which stalls corosync for 50 ms.
+    fn next_tick(&self, connection: &Connection) -> Duration {
+        if self.bytes > connection.max_msg_size() as usize / 4 {
+            return TICK;
+        }
+        let ticks = (self.events / EVENTS_PER_TICK).max(1).unsigned_abs();
+        TICK.saturating_mul(ticks).min(MAX_TICK)
     }
 
     fn is_flood_beginning(&mut self, now: Instant) -> bool {

@@ -29,6 +29,24 @@ async fn readers_that_keep_up_miss_nothing_whoever_receives() {
     assert_eq!(before.elapsed(), Duration::ZERO, "no wake-up was left to a timer");
 }
 
+/// On a shared processor, each pause would be charged with the time that other processes run.
+#[tokio::test(start_paused = true)]
+async fn the_driver_does_not_fill_the_queue_of_a_reader_that_only_counts() {
+    const EVENTS: u64 = 50_000;
+    let wire = Wire::served();
+    let client = connect::<Tracked>(&wire).await;
+    let mut reader = follow(&client).await;
+    flood(&wire, EVENTS);
+    let counting = spawn(async move {
+        for taken in 1..=EVENTS {
+            reader.next().await.unwrap().unwrap();
+            let queued = EVENTS - waiting(&wire) - taken;
+            assert!(queued < CAPACITY, "{queued} events are queued after {taken}");
+        }
+    });
+    counting.await.unwrap();
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_reader_may_be_late_each_time_it_has_caught_up() {
     let wire = Wire::served();

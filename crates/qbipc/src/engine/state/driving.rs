@@ -47,7 +47,7 @@ impl<S: Service> State<S> {
             return (Step::Yield, self.driver.timer);
         }
         self.driver.flush = false;
-        let more = (woken || ready || fired || flush) && self.pump(Limit::BATCH, now);
+        let more = (woken || ready || fired || flush) && self.pump(Limit::TURN, now);
 
         let driver = &mut self.driver;
         if ready || self.session.waits_for_flow() {
