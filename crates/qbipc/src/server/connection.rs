@@ -142,6 +142,20 @@ impl ServerConnection {
         poll_fn(|cx| self.poll_recv(cx, out)).await
     }
 
+    /// Receives a request without waiting, replacing the contents of `out`. Returns `false` if there is none.
+    ///
+    /// Over shared memory, a client wakes once for its requests: when [`respond`](Self::respond) has
+    /// answered the last, or when [`recv`](Self::recv) has to wait. It finds a later response only by
+    /// polling. This method does not spend that wake-up.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the client has corrupted the transport. It may also fail if the client has disconnected.
+    pub fn try_recv(&mut self, out: &mut Vec<u8>) -> Result<bool, ChannelError> {
+        Ok(self.flow_control == FlowControl::Open
+            && matches!(self.pop_request(out)?, Received::Message))
+    }
+
     /// Polls for the next request, like [`recv`](Self::recv).
     ///
     /// # Errors
@@ -206,15 +220,25 @@ impl ServerConnection {
     /// response in that case. Returns [`TransmitError::TooLong`] if it can never fit, and
     /// [`TransmitError::Channel`] if the connection is unusable.
     pub fn respond(&mut self, message: &[u8]) -> Result<(), TransmitError> {
+        self.respond_quietly(message)?;
+        if let ServerTransport::Shm(shm) = &self.transport
+            && !shm.has_requests()
+        {
+            // That the bytes of its requests are read is how a client may learn that they
+            // are answered. Whether the client has left is for the next `recv` to find.
+            let _ = take_bytes(self.setup.0.as_fd());
+        }
+        Ok(())
+    }
+
+    /// Sends a response that others follow, and leaves the client's [wake-up](Self::try_recv) to them.
+    ///
+    /// # Errors
+    ///
+    /// See [`respond`](Self::respond).
+    pub fn respond_quietly(&mut self, message: &[u8]) -> Result<(), TransmitError> {
         match &mut self.transport {
-            ServerTransport::Shm(shm) => {
-                shm.respond(message)?;
-                if !shm.has_requests() {
-                    // That the bytes of its requests are read is how a client may learn that they
-                    // are answered. Whether the client has left is for the next `recv` to find.
-                    let _ = take_bytes(self.setup.0.as_fd());
-                }
-            }
+            ServerTransport::Shm(shm) => shm.respond(message)?,
             ServerTransport::Socket(socket) => socket.respond(message)??,
         }
         Ok(())
