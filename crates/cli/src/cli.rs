@@ -34,7 +34,9 @@ pub(crate) struct Cli {
 }
 
 // `help::GROUPS` sets their order in the help.
+// Building the arguments of all would take longer than most of them run.
 #[derive(Debug, Subcommand)]
+#[command(defer = true)]
 enum Command {
     Status(status::Args),
     Watch(watch::Args),

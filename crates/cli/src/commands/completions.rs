@@ -11,7 +11,13 @@ pub(crate) struct Args {
     shell: Shell,
 }
 
-pub(crate) fn run(args: &Args, mut command: clap::Command) -> Result<(), Failure> {
+pub(crate) fn run(args: &Args, command: clap::Command) -> Result<(), Failure> {
+    // clap lists the words after `help` before it builds the deferred subcommands.
+    let mut built = command.clone();
+    built.build();
+    let mut command = command.mut_subcommands(|deferred| {
+        built.find_subcommand(deferred.get_name()).cloned().unwrap_or(deferred)
+    });
     let mut script = Vec::new();
     generate(args.shell, &mut command, "quorate", &mut script);
     print(String::from_utf8_lossy(&script).trim_end())

@@ -48,8 +48,7 @@ const RELATED: [(&[&str], &str); 10] = [
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let directory = &args.directory;
-    let mut command = help::for_manual().disable_help_subcommand(true);
-    command.build();
+    let command = help::for_manual();
     create_dir_all(directory).and_then(|()| write_pages(&command, "", directory)).map_err(|error| {
         Failure::new(Exit::Failed, CsError::Library, format!("{}: {error}", directory.display()))
     })

@@ -126,7 +126,7 @@ mod tests {
             assert_eq!(join(names.map(|(name, _)| name), " "), *path);
             shown.insert(*path);
         }
-        let mut missing = leaves(&Cli::command(), "");
+        let mut missing = leaves(&crate::help::for_manual(), "");
         missing.retain(|path| !shown.contains(path.as_str()));
         assert!(missing.is_empty(), "without an example: {missing:?}");
     }

@@ -21,7 +21,13 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 /// Returns the command as the manual describes it.
 pub(crate) fn for_manual() -> Command {
-    let command = Cli::command().mut_subcommands(|subcommand| {
+    in_groups(Cli::command().disable_help_subcommand(true))
+}
+
+/// Builds the command, and orders its subcommands and their options.
+fn in_groups(mut command: Command) -> Command {
+    command.build();
+    let command = command.mut_subcommands(|subcommand| {
         let mut names = GROUPS.iter().flat_map(|(_, names)| *names);
         let position = names.position(|name| *name == subcommand.get_name());
         subcommand.display_order(position.unwrap_or(100))
@@ -31,7 +37,7 @@ pub(crate) fn for_manual() -> Command {
 
 /// Returns the command as `--help` describes it.
 pub(crate) fn for_terminal() -> Command {
-    let command = map_all(for_manual(), "", &with_examples);
+    let command = map_all(in_groups(Cli::command()), "", &with_examples);
     let list = command.clone().help_template("{subcommands}").render_help().to_string();
     let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
     let mut groups = GROUPS.iter().peekable();

@@ -34,19 +34,20 @@ impl Config {
     pub(crate) async fn read(cmap: &Client) -> Result<Self, Error> {
         let nodes = cmap.configured_nodes().await?;
         let default_transport = (!nodes.may_be_corosync_2()).then(|| "knet".to_owned());
-        let reload_error = text(cmap, "config.reload_error_message").await?;
+        let (reload_error, status, in_progress, cluster_name, version, transport) = tokio::try_join!(
+            text(cmap, "config.reload_error_message"),
+            number(cmap, "config.reload_status"),
+            number(cmap, "config.totemconfig_reload_in_progress"),
+            text(cmap, "totem.cluster_name"),
+            number(cmap, "totem.config_version"),
+            text(cmap, "totem.transport"),
+        )?;
         // 1 is CS_OK. After a syntax error corosync keeps the old status, but leaves the second key set.
         let has_reload_failed = reload_error.is_some()
-            || number(cmap, "config.reload_status").await?.is_some_and(|status| status != 1)
-            || number(cmap, "config.totemconfig_reload_in_progress").await? == Some(1);
-        Ok(Self {
-            nodes,
-            cluster_name: text(cmap, "totem.cluster_name").await?,
-            version: number(cmap, "totem.config_version").await?,
-            transport: text(cmap, "totem.transport").await?.or(default_transport),
-            has_reload_failed,
-            reload_error,
-        })
+            || status.is_some_and(|status| status != 1)
+            || in_progress == Some(1);
+        let transport = transport.or(default_transport);
+        Ok(Self { nodes, cluster_name, version, transport, has_reload_failed, reload_error })
     }
 
     /// Restores the nodes that a refused reload has deleted from cmap. Returns the links that include

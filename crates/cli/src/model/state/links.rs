@@ -57,7 +57,8 @@ impl Links {
     pub(crate) async fn fetch(cluster: &Cluster, config: &Config) -> Result<Self, Error> {
         check_version(config)?;
         let fetch = || async {
-            let (cfg, stats) = (cluster.cfg().connect().await?, cluster.stats().connect().await?);
+            let (cfg, stats) = (cluster.cfg(), cluster.stats());
+            let (cfg, stats) = tokio::try_join!(cfg.connect(), stats.connect())?;
             Self::read(&cfg, &stats, config).await
         };
         on_new_connection(Duration::from_secs(1), fetch).await
