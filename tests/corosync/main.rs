@@ -12,5 +12,6 @@ mod names;
 mod quickstart;
 mod quorum;
 mod reloads;
+mod shared_memory;
 mod suspended;
 mod votequorum;

@@ -289,7 +289,8 @@ async fn try_read_knet_nodes(client: &Client) -> Result<BTreeSet<NodeId>, Error>
 
 async fn read_knet_nodes(client: &Client) -> Result<BTreeSet<NodeId>, Error> {
     const PREFIX: &str = "stats.knet.node";
-    let stats = Stats::builder().connect_options(client.inner.connect_options()).connect().await?;
+    let stats =
+        Stats::builder().connect_options(client.inner.connect_options()).small().connect().await?;
     let keys = stats.keys(PREFIX).await?.collect().await?;
     let ids = keys.iter().filter_map(|key| split_index(key.as_str(), PREFIX));
     Ok(ids.map(|(id, _)| NodeId::new(id)).collect())

@@ -87,8 +87,10 @@ impl Stats {
     }
 
     /// Returns a [`StatsBuilder`] to configure and open a connection.
+    ///
+    /// Its message size is 256 KiB, because statistics do not come in floods.
     pub fn builder() -> StatsBuilder {
-        StatsBuilder::new()
+        StatsBuilder::new().max_msg_size(256 * 1024)
     }
 
     /// Returns the value of `key`, as a [`Value`] or any other type that implements [`FromValue`].

@@ -118,7 +118,8 @@ async fn obstacles_to_a_start() -> Vec<String> {
     if check_owned_tables().await.is_err() {
         obstacles.push("strict durability needs nftables with `flags owner`".to_owned());
     }
-    let nodes = async { NodeListReader::default().read(&Client::connect().await?).await };
+    let nodes =
+        async { NodeListReader::default().read(&Client::builder().small().connect().await?).await };
     if nodes.await.is_ok_and(|list| list.is_estimate) {
         obstacles.push(Error::UncertainNodes.to_string());
     }

@@ -19,7 +19,7 @@ pub(crate) const SUSPENDED: Duration = Duration::from_millis(250);
 /// `NAME-cmap`.
 pub(crate) fn builder<S: Service>(client: &Client) -> engine::Builder<S> {
     let builder = engine::Client::<S>::builder().connect_options(client.inner.connect_options());
-    builder.call_timeout(client.inner.timeout())
+    builder.small().call_timeout(client.inner.timeout())
 }
 
 /// Reads a key of cmap, or returns `None` if it does not exist.

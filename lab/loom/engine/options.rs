@@ -10,6 +10,8 @@ pub(crate) struct ConnectOptions {
 }
 
 impl ConnectOptions {
+    pub(crate) const DEFAULT_MAX_MSG_SIZE: u32 = 0;
+
     pub(crate) fn new(service: impl Into<String>) -> Self {
         Self { service: service.into() }
     }

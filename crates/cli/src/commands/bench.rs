@@ -138,7 +138,7 @@ struct Settings {
 
 impl Settings {
     fn builder(&self, cluster: &Cluster) -> Builder {
-        let mut builder = cluster.votequorum();
+        let mut builder = cluster.configure(Builder::new());
         if let Some(bytes) = self.max_msg_size {
             builder = builder.max_msg_size(bytes);
         }

@@ -97,7 +97,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
 
 /// Connects, and starts tracking.
 async fn track(args: &Args, cluster: &Cluster) -> Result<Track, Failure> {
-    let client = connect(cluster.votequorum(), args.reconnect).await?;
+    // A watch has the library's message size, which leaves room for a flood.
+    let client = connect(cluster.configure(votequorum::Builder::new()), args.reconnect).await?;
     let flags = TrackFlags::CURRENT | TrackFlags::CHANGES;
     call(args.reconnect, async || client.track(flags, args.context).await).await
 }

@@ -117,7 +117,7 @@ impl Cluster {
     }
 
     pub(crate) fn votequorum(&self) -> votequorum::Builder {
-        self.configure(votequorum::Client::builder())
+        self.configure(votequorum::Client::builder().small())
     }
 
     /// Every subcommand takes its verdict from here. corosync 2 gets one too, with a warning.
@@ -131,7 +131,7 @@ impl Cluster {
     }
 
     pub(crate) fn cmap(&self) -> corosync_cmap::Builder {
-        self.configure(corosync_cmap::Client::builder())
+        self.configure(corosync_cmap::Client::builder().small())
     }
 
     /// The statistics, which are a map of their own.

@@ -24,6 +24,8 @@ pub enum Votequorum {}
 
 impl Service for Votequorum {
     const NAME: &'static str = SERVICE_NAME;
+    /// A quarter of libvotequorum's size. Messages are short; the room is for a flood of events.
+    const MAX_MSG_SIZE: u32 = 256 * 1024;
     const SNAPSHOT: Snapshot = Snapshot::BeforeReply;
     // corosync serves votequorum while it waits for a quorum device. Under heavy cpg traffic, a device's
     // vote and a monitor's ping have to take the first gap.

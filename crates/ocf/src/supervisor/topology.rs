@@ -46,7 +46,7 @@ impl TopologyReader {
         node: &str,
         address: Option<&str>,
     ) -> Result<Topology, Error> {
-        let client = Client::connect().await?;
+        let client = Client::builder().small().connect().await?;
         let expected_votes = client.find(EXPECTED_VOTES).await?;
         let list = self.node_list.read(&client).await?;
         self.warning = list.warning();

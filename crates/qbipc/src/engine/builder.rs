@@ -116,11 +116,19 @@ impl<S: Service, T: From<Client<S>>> Builder<S, T> {
     /// [`Service::MAX_MSG_SIZE`].
     ///
     /// The daemon allocates three rings of this size. Room beyond the service's largest message lets
-    /// more requests and events be in flight.
+    /// more requests and events be in flight, which speeds up a flood of events on a busy machine.
+    /// Without floods, 64 KiB is enough for votequorum and cmap, and connects faster.
     #[must_use]
     pub fn max_msg_size(mut self, bytes: u32) -> Self {
         self.connect = self.connect.max_msg_size(bytes);
         self
+    }
+
+    /// Sets the message size of a connection that never meets a flood of events.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn small(self) -> Self {
+        self.max_msg_size(ConnectOptions::DEFAULT_MAX_MSG_SIZE)
     }
 
     /// Sets the user ids that the daemon is allowed to run as. Defaults to root only.

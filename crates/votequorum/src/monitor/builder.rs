@@ -45,7 +45,7 @@ pub struct MonitorBuilder {
 impl MonitorBuilder {
     pub(super) fn new() -> Self {
         // A reply in the background is not worth a busy wait.
-        Self { client: Client::builder().spin(Duration::ZERO), limits: Limits::default() }
+        Self { client: Client::builder().small().spin(Duration::ZERO), limits: Limits::default() }
     }
 
     /// Sets corosync's socket address and trusted users.

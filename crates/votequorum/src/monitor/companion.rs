@@ -175,8 +175,9 @@ impl<S: Service> Job<S> {
         let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(task) = task else { return };
         let shared = Arc::clone(&task.0);
-        let votequorum = Builder::new().connect_options(self.options.clone()).spin(Duration::ZERO);
-        let quorum = engine::Builder::new().connect_options(self.options.clone());
+        let votequorum =
+            Builder::new().connect_options(self.options.clone()).small().spin(Duration::ZERO);
+        let quorum = engine::Builder::new().connect_options(self.options.clone()).small();
         // The quorum service also runs without a provider.
         let fallback = (S::NAME == Quorum::NAME).then(|| quorum.spin(Duration::ZERO));
         tokio::select! {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use qbipc::engine;
 use quorate_codec::cmap::{Cmap, Value};
-use quorate_codec::qb::service::Service;
 use quorate_support::timer::{sleep, timeout};
 use tokio::time::Instant;
 use tracing::{debug, warn};
@@ -104,9 +103,7 @@ impl<'a> Settings<'a> {
     async fn read_timeout(&mut self) -> Result<Duration, Error> {
         let cmap = match self.cmap.take() {
             Some(cmap) => cmap,
-            None => {
-                sibling::builder(self.client).max_msg_size(Cmap::MAX_MSG_SIZE).connect().await?
-            }
+            None => sibling::builder(self.client).connect().await?,
         };
         self.setting =
             sibling::setting(&cmap, "quorum.device.timeout", self.setting.as_ref()).await?;

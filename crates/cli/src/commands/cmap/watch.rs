@@ -118,7 +118,9 @@ impl Watch {
         };
         let watched =
             if self.can_crash_corosync() { permit.unrestricted(watched) } else { watched };
-        let client = reconnect::connect(cluster.cmap(), self.reconnect).await?;
+        // A watch has the library's message size, which leaves room for a flood.
+        let builder = cluster.configure(corosync_cmap::Builder::new());
+        let client = reconnect::connect(builder, self.reconnect).await?;
         let watch = async || client.watch(watched.clone()).await;
         reconnect::call(self.reconnect, watch).await.map(Changes::Icmap)
     }

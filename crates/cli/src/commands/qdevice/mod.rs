@@ -188,7 +188,7 @@ async fn change(
 }
 
 async fn connect_engine(cluster: &Cluster) -> Result<engine::Client<Votequorum>, Error> {
-    cluster.configure(Builder::<Votequorum>::new()).connect().await
+    cluster.configure(Builder::<Votequorum>::new().small()).connect().await
 }
 
 /// Returns the current ring id, which votequorum reports only in notifications.

@@ -23,9 +23,6 @@ use crate::{ConnectOptions, Error, ErrorKind};
 /// announce it when `last_man_standing` lowers the expected votes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A small buffer size, since replies are short and the connections are long-lived.
-const MAX_MSG_SIZE: u32 = 64 * 1024;
-
 const VOTES_IN_DOUBT: &str = "corosync refused its last reload, and vote settings may be missing from \
     cmap: lowering the expected votes may have no effect, which can make this node wait. A successful reload \
     of corosync.conf repairs this. That also restores the configured votes, so lower them again if needed";
@@ -55,7 +52,7 @@ impl Daemon {
         let (demand, demands) = watch::channel(Demand::default());
         let (sender, results) = mpsc::channel(1);
         let reader = Reader {
-            options: cpg.max_msg_size(MAX_MSG_SIZE),
+            options: cpg,
             needs_votes: has_votes && replicas.is_none(),
             replicas,
             votequorum: None,
@@ -181,7 +178,7 @@ impl Reader {
             Some(client) => client,
             unconnected => {
                 let options = self.options.clone();
-                let builder = Client::<Votequorum>::builder().connect_options(options);
+                let builder = Client::<Votequorum>::builder().connect_options(options).small();
                 unconnected.insert(builder.connect().await?)
             }
         };
@@ -195,7 +192,7 @@ impl Reader {
 impl Cmap {
     /// Returns `None` if the daemon does not offer cmap to this process.
     async fn connect(cpg: &ConnectOptions) -> Result<Option<Self>, Error> {
-        let builder = corosync_cmap::Client::builder().connect_options(cpg.clone());
+        let builder = corosync_cmap::Client::builder().connect_options(cpg.clone()).small();
         let client = match builder.connect().await {
             Ok(client) => client,
             Err(error) if is_not_offered(&error) => {
