@@ -167,7 +167,7 @@ fn on_runtime(test: impl Future<Output = ()>) {
 }
 
 fn options(service: &str) -> Builder {
-    Builder::new().service(service).connect_timeout(LONG)
+    Builder::new().service(service).max_msg_size(65536).connect_timeout(LONG)
 }
 
 fn uid() -> u32 {

@@ -20,6 +20,10 @@ const KIB: usize = 1024;
 const FLOODS: [(usize, u64, [u64; 3]); 2] =
     [(RESPONSE, 600, [256, 256, 88]), (64 * KIB, 40, [16, 16, 8])];
 
+/// For each of those floods, the driver's turns: for all of it, and for what follows the first batch.
+const TURNS: [[&[u64]; 2]; 2] =
+    [[&[128, 128, 128, 128, 88], &[128, 128, 88]], [&[16, 16, 8], &[16, 8]]];
+
 /// Queues events without waking the client.
 fn queue(wire: &Wire, events: u64, len: usize) {
     let event = |value| response(id::ADDED + 1, CsError::Ok, [1, value], len);
@@ -54,14 +58,14 @@ async fn progress_per_turn(left: impl Fn() -> u64) -> Vec<u64> {
 }
 
 #[test]
-fn driver_receives_256_events_or_a_mebibyte_per_turn() {
+fn driver_receives_128_events_or_a_mebibyte_per_turn() {
     turn_by_turn(async {
-        for (len, events, batches) in FLOODS {
+        for ((len, events, _), [turns, _]) in FLOODS.into_iter().zip(TURNS) {
             let wire = Wire::served();
             let (_client, mut reader) = subscribed(&wire).await;
             queue(&wire, events, len);
             wire.ring();
-            assert_eq!(progress_per_turn(|| waiting(&wire)).await, batches);
+            assert_eq!(progress_per_turn(|| waiting(&wire)).await, turns);
             read_all(&mut reader, events).await;
         }
     });
@@ -83,7 +87,7 @@ fn driver_runs_16_rounds_per_turn() {
 #[test]
 fn call_receives_one_batch_with_its_reply_and_leaves_the_rest_to_the_driver() {
     turn_by_turn(async {
-        for (len, events, [first, rest @ ..]) in FLOODS {
+        for ((len, events, [first, ..]), [_, rest]) in FLOODS.into_iter().zip(TURNS) {
             let wire = Wire::served();
             let (client, mut reader) = subscribed(&wire).await;
             queue(&wire, events, len);
@@ -113,7 +117,7 @@ async fn call_receives_no_event_before_its_reply() {
 #[test]
 fn try_next_receives_one_batch_and_leaves_the_rest_to_the_driver() {
     turn_by_turn(async {
-        for (len, events, [first, rest @ ..]) in FLOODS {
+        for ((len, events, [first, ..]), [_, rest]) in FLOODS.into_iter().zip(TURNS) {
             let wire = Wire::served();
             let (_client, mut reader) = subscribed(&wire).await;
             queue(&wire, events, len);
