@@ -316,6 +316,33 @@ async fn read_that_swaps_with_a_write_of_another_key_keeps_its_reply() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn poll_that_is_omitted_before_a_write_does_not_answer_a_read_after_it() {
+    for pause in [Duration::ZERO, SECOND / 50] {
+        let recording = recording_of(async |fake, service| {
+            let other = cmap_client(fake.service()).await;
+            let client = cmap_client(service).await;
+            other.set("app.state", 1_u32).await.unwrap();
+            for _ in 0..2 {
+                client.get::<u32>("app.state").await.unwrap();
+            }
+            client.set("app.request", 1_u32).await.unwrap();
+            other.set("app.state", 2_u32).await.unwrap();
+            sleep(pause).await;
+            client.get::<u32>("app.state").await.unwrap();
+        })
+        .await;
+        let playback = Playback::start(recording).unwrap();
+        let program = async {
+            let client = cmap_client(playback.service()).await;
+            let before = client.get::<u32>("app.state").await.unwrap();
+            client.set("app.request", 1_u32).await.unwrap();
+            (before, client.get::<u32>("app.state").await.unwrap())
+        };
+        assert_eq!(playback.verify(Box::pin(program)).await.unwrap(), Some((1, 2)), "{pause:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn status_between_two_equal_ones_follows_the_events() {
     let program = async |builder: confd_ha::Builder, asks_between: bool| {
         let client = builder.connect().await.unwrap();
