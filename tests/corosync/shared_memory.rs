@@ -29,9 +29,7 @@ fn a_client_has_room_for_a_flood_and_no_more_than_one_in_c() {
         assert_eq!(ring_sizes(&node), [256]);
         let _cmap = corosync_cmap::Client::connect().await.unwrap();
         let _cpg = corosync_cpg::Client::connect().await.unwrap().join("group").await.unwrap();
-        assert_eq!(ring_sizes(&node), [256, 1024, 1024]);
-        let _stats = corosync_cmap::Stats::connect().await.unwrap();
-        assert_eq!(ring_sizes(&node), [256, 256, 1024, 1024]);
+        assert_eq!(ring_sizes(&node), [256, 256, 1024]);
     });
 }
 

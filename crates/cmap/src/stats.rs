@@ -87,10 +87,8 @@ impl Stats {
     }
 
     /// Returns a [`StatsBuilder`] to configure and open a connection.
-    ///
-    /// Its message size is 256 KiB, because statistics do not come in floods.
     pub fn builder() -> StatsBuilder {
-        StatsBuilder::new().max_msg_size(256 * 1024)
+        StatsBuilder::new()
     }
 
     /// Returns the value of `key`, as a [`Value`] or any other type that implements [`FromValue`].

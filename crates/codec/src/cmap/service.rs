@@ -51,9 +51,9 @@ impl Topic {
 
 impl Service for Cmap {
     const NAME: &'static str = SERVICE_NAME;
-    /// libcmap's size. The largest message, a change of a value of 16 385 bytes, has 33 106 bytes. The
-    /// rest is room for a flood of changes, each of which has more than 300 bytes.
-    const MAX_MSG_SIZE: u32 = 1024 * 1024;
+    /// The largest message, a change of a value of 16 385 bytes, has 33 106 bytes. The rest is room
+    /// for replies, which are as long as the buffer offered for the value.
+    const MAX_MSG_SIZE: u32 = 256 * 1024;
     const SUBSCRIPTIONS: Multiplicity = Multiplicity::Many;
     const SNAPSHOT: Snapshot = Snapshot::None;
     const OVERFLOW: Overflow = Overflow::Lag;
