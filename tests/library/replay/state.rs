@@ -343,6 +343,34 @@ async fn poll_that_is_omitted_before_a_write_does_not_answer_a_read_after_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn loop_that_omits_one_read_gets_current_values_afterwards() {
+    const PERIOD: Duration = Duration::from_millis(80);
+    let recording = recording_of(async |fake, service| {
+        let other = cmap_client(fake.service()).await;
+        let client = cmap_client(service).await;
+        for round in 1..=5_u32 {
+            other.set("app.load", round).await.unwrap();
+            client.get::<u32>("app.load").await.unwrap();
+            client.set("app.beat", round).await.unwrap();
+            sleep(PERIOD).await;
+        }
+    })
+    .await;
+    let playback = Playback::start(recording).unwrap();
+    let program = async {
+        let client = cmap_client(playback.service()).await;
+        for round in 1..=5_u32 {
+            if round != 2 {
+                assert_eq!(client.get::<u32>("app.load").await.unwrap(), round);
+            }
+            client.set("app.beat", round).await.unwrap();
+            sleep(PERIOD).await;
+        }
+    };
+    assert_eq!(playback.verify(Box::pin(program)).await.unwrap(), Some(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn status_between_two_equal_ones_follows_the_events() {
     let program = async |builder: confd_ha::Builder, asks_between: bool| {
         let client = builder.connect().await.unwrap();
