@@ -103,9 +103,8 @@ impl<'a> Bench<'a> {
             return Ok(None);
         }
         eprintln!("{}: {title}", self.section);
-        let others = OtherProcesses::start()?;
         let pairs = RUNTIMES.map(pair);
-        let all_samples = self.run_rounds(host, pairs.as_flattened())?;
+        let all_samples = self.run_undisturbed(host, title, pairs.as_flattened())?;
         if let Some(samples) = all_samples.get(&Contender::new(C_LOOP)) {
             self.results.spread.add(self.section, median(samples.iter().map(TIME.of)));
         }
@@ -118,15 +117,33 @@ impl<'a> Bench<'a> {
             }
             runtimes.push(samples);
         }
-        let busy = others.busy_cores()?;
-        if busy > MAX_BUSY_CORES {
-            let workload = format!("{}: {title} ({busy:.2} cores)", self.section);
-            eprintln!("other processes were busy during {workload}");
-            self.results.disturbed.push(workload);
-        }
         let comparison = Comparison { title: title.into(), runtimes };
         self.add(&comparison, metrics);
         Ok(Some(comparison))
+    }
+
+    /// Runs the rounds, and once more if other processes were busy meanwhile.
+    fn run_undisturbed(
+        &mut self,
+        host: &Host,
+        title: &str,
+        contenders: &[Contender],
+    ) -> Outcome<HashMap<Contender, Vec<Sample>>> {
+        let mut is_repeated = false;
+        loop {
+            let others = OtherProcesses::start()?;
+            let samples = self.run_rounds(host, contenders)?;
+            let busy = others.busy_cores()?;
+            if busy <= MAX_BUSY_CORES {
+                return Ok(samples);
+            }
+            let workload = format!("{}: {title} ({busy:.2} cores)", self.section);
+            eprintln!("other processes were busy during {workload}");
+            if std::mem::replace(&mut is_repeated, true) {
+                self.results.disturbed.push(workload);
+                return Ok(samples);
+            }
+        }
     }
 
     /// Runs each contender once per round, even if it is listed for both runtimes, as a C program is.

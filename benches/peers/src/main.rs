@@ -4,7 +4,8 @@
 //! Prints tables. `--update` also puts their summary between the markers of a file, unless the machine
 //! is busy before or during any workload. `--only` selects the workloads whose title contains the text;
 //! `--only instructions` selects the instruction counts. `--max-msg-size` replaces our default in the
-//! sustained events of votequorum and cmap. Every sample goes to `results.json`, beside the programs.
+//! sustained events of votequorum and cmap. The summary and every sample go to `results.json`,
+//! beside the programs.
 
 mod bench;
 mod contender;
@@ -86,8 +87,10 @@ fn run() -> Outcome<()> {
     }
     let tables = format!("{setting}{}{}", row::tables(&rows, &spread), costs::table(&costs));
     println!("{tables}");
+    let summary = format!("{setting}{}", summary.tables(&spread));
     let results = json!({
         "setting": setting,
+        "summary": summary,
         "costs": costs.iter().map(costs::Cost::json).collect::<Vec<_>>(),
         "samples": samples,
     });
@@ -104,7 +107,7 @@ fn run() -> Outcome<()> {
         )
         .into());
     }
-    put_between_markers(&file, &format!("{setting}{}", summary.tables(&spread)))
+    put_between_markers(&file, &summary)
 }
 
 /// Selects the counts, which unlike times are the same on a busy machine.
