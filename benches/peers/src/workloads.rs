@@ -11,8 +11,7 @@
 //! - **Short messages** share one notification while the daemon is behind. On `current_thread` each
 //!   send makes its own system call, because the runtime may not run again. **Views** also pack
 //!   queued messages into frames of 4 KiB.
-//! - **Connecting** over shared memory maps less, because the default rings are smaller than C's 1
-//!   MiB.
+//! - **Connecting** over shared memory maps less, because the rings are a quarter of C's.
 //!
 //! # What costs time
 //!
