@@ -47,7 +47,7 @@ fn prepare(trial: &Trial<'_>) {
             "token_file=/etc/confd.token bootstrap=n1 northbound_ports=2022 durability=normal";
         let report = node.sh(&format!("/opt/agent-under-test installation confd {parameters}"));
         let users = report.lines().find(|line| line.starts_with("IPC users"));
-        assert!(users.is_some_and(|users| users.contains("root")), "{report}");
+        assert!(users.is_some_and(|users| users.starts_with("IPC users: 0 ")), "{report}");
     }
     trial.order(&[
         "crm_resource",
