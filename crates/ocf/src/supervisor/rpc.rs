@@ -23,7 +23,7 @@ use crate::process::Process;
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
 /// That of the previous release, whose supervisor still runs right after an upgrade.
-const PREVIOUS_VERSION: &str = "0.2.0+6";
+const PREVIOUS_VERSION: &str = "0.3.0+6";
 
 const LINE_LIMIT: u64 = 64 << 10;
 
@@ -202,7 +202,7 @@ mod tests {
     async fn the_previous_supervisor_gets_the_requests_that_precede_its_replacement() {
         use Request::{Describe, Discard, Force, Leave, Show};
         for request in [Show, Describe, Leave, Discard, Force("n1".to_owned())] {
-            assert_eq!(ask("0.2.0+6", request).await, Ok(Code::Success.into()));
+            assert_eq!(ask("0.3.0+6", request).await, Ok(Code::Success.into()));
         }
     }
 
@@ -210,7 +210,7 @@ mod tests {
     async fn an_action_finds_that_the_previous_supervisor_is_of_another_version() {
         use Request::{Demote, Monitor, Probe, Promote, Settle, Start};
         for request in [Start, Probe, Monitor, Promote, Demote, Settle] {
-            assert_eq!(ask("0.2.0+6", request).await, Err(NoAnswer::OtherVersion));
+            assert_eq!(ask("0.3.0+6", request).await, Err(NoAnswer::OtherVersion));
         }
     }
 }
