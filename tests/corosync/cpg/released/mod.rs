@@ -5,8 +5,8 @@ use std::sync::Mutex;
 
 const DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/released-cpg");
 
-/// The commit of the previous release, 0.2.0.
-pub(crate) const PREVIOUS_RELEASE: &str = "1e0ff8ab";
+/// The commit of the previous release, 0.3.0.
+pub(crate) const PREVIOUS_RELEASE: &str = "35588e6d";
 
 /// Builds a program of this directory against a released commit, and returns its path. This is slow.
 pub(crate) fn build(commit: &str, program: &str) -> String {
