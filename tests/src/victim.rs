@@ -29,6 +29,11 @@ impl Victim {
         self.0.close_stdin();
     }
 
+    /// Gives the victim its [`next_instruction`].
+    pub fn instruct(&mut self, instruction: &str) {
+        self.0.write_line(instruction);
+    }
+
     /// Waits until the victim has reported `steps` more steps.
     pub fn wait_for_steps(&mut self, steps: u32) {
         for _ in 0..steps {
@@ -59,4 +64,10 @@ pub fn report_step() {
 /// Blocks until the parent process calls [`Victim::release`].
 pub fn wait_for_release() {
     std::io::copy(&mut std::io::stdin(), &mut std::io::sink()).expect("standard input is readable");
+}
+
+/// Blocks until the parent process calls [`Victim::instruct`], and returns the instruction.
+pub fn next_instruction() -> String {
+    let line = std::io::stdin().lines().next().expect("the parent has an instruction");
+    line.expect("standard input is readable")
 }

@@ -1,5 +1,6 @@
 //! The client of cpg: recorded messages, and real corosyncs in network namespaces of their own.
 
+mod batches;
 mod captures;
 mod confirming;
 mod dropped;

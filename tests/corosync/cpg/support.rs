@@ -37,7 +37,7 @@ pub(crate) async fn client(pid: u32, adapt: impl FnOnce(Builder) -> Builder) -> 
 }
 
 /// Returns the next event, or fails after a timeout.
-async fn next(events: &mut Events) -> Event {
+pub(crate) async fn next(events: &mut Events) -> Event {
     let event = tokio::time::timeout(Duration::from_secs(120), events.next()).await;
     event.expect("an event comes").unwrap().unwrap()
 }

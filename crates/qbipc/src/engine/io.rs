@@ -123,13 +123,6 @@ impl Link {
         self.received
     }
 
-    /// Returns whether the daemon may not have read all requests. Only shared memory shows that it has.
-    fn may_have_unread(&self) -> bool {
-        self.connection.as_ref().is_some_and(|connection| {
-            connection.connection_type() == ConnectionType::Socket || connection.has_unread()
-        })
-    }
-
     pub(super) fn open(&mut self, connection: Connection) {
         self.connection = Some(connection);
     }
@@ -140,13 +133,15 @@ impl Link {
         session: &mut Session<S>,
         reason: &CloseReason,
     ) -> Option<Closing> {
-        let has_unread = session.has_unread() && self.may_have_unread();
         let mut connection = self.connection.take()?;
         self.moderation = Moderation::default();
         // A server in this process ends with it, and may even need the runtime that would wait.
         let needs_flush = !connection.is_in_process();
-        // An error no longer matters.
+        // A staged request counts as unread only once it is published. An error no longer matters.
         let _ = connection.transmit().finish();
+        // Only shared memory shows what the daemon has read.
+        let has_unread = session.has_unread()
+            && (connection.connection_type() == ConnectionType::Socket || connection.has_unread());
         let mut closing =
             Closing::new(connection, session.owed() - session.held(), reason.is_server());
         // After a protocol error, the count of outstanding replies may never reach zero.
