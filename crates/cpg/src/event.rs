@@ -23,16 +23,20 @@ pub enum Event {
     #[doc(alias = "cpg_confchg_fn_t")]
     Configuration(Configuration),
     /// The initial ring, or a ring change. Follows the `Configuration` caused by the same change.
+    ///
+    /// Even without a `Configuration`, a change [can follow lost messages](crate#messages-around-a-merge).
     #[doc(alias = "cpg_totem_confchg_fn_t")]
     Ring(TotemConfchg),
     /// An unrecognized event.
     Unknown(UnknownEvent),
-    /// A message that other members receive at this point, but this one cannot: its first fragment
-    /// was sent before this member joined, or before its partition merged with the sender's.
+    /// The last fragment of a message whose other fragments this member lacks, or may lack. They were
+    /// sent before it joined, or while its node may have been partitioned from the sender's.
+    ///
+    /// Other members can receive the message at this point, so a state that was copied from one of
+    /// them at the last configuration lacks the message too. The [`view`](crate::view) layer is not affected.
     ///
     /// Only a message of more than [`MAX_UNFRAGMENTED`](crate::MAX_UNFRAGMENTED) bytes has fragments. A
-    /// state copied from another member at that configuration lacks the message too. The
-    /// [`view`](crate::view) layer is not affected.
+    /// message that is lost whole [around a merge](crate#messages-around-a-merge) causes no event.
     #[non_exhaustive]
     Missed {
         /// The sender.

@@ -33,11 +33,12 @@ use crate::{Builder, Configuration, Error, Event, Message};
 ///   [`max_assemblies`](crate::Builder::max_assemblies) or
 ///   [`max_assembly_bytes`](crate::Builder::max_assembly_bytes). Cancelled messages do not count.
 ///
-/// A fragmented message that began before this member joined does not end the membership. It is
-/// reported as [`Event::Missed`].
+/// The end of a fragmented message without its start does not end the membership. It is reported as
+/// [`Event::Missed`].
 ///
 /// The daemon itself can drop a message too. [Under overload](crate#messages-under-overload), its sender
-/// gets [`Event::Dropped`]. Nothing reports one that is too long [for a socket](crate#messages-over-sockets).
+/// gets [`Event::Dropped`]. Nothing reports a message that is lost [around a merge](crate#messages-around-a-merge),
+/// or that is too long [for a socket](crate#messages-over-sockets).
 ///
 /// Every configuration contains this member, except the last one after it has left. If the daemon
 /// removes it unexpectedly, the stream ends with [`Overflowed`](crate::ErrorKind::Overflowed) too.
@@ -346,7 +347,9 @@ impl Events {
         if self.ring.as_ref() == Some(&ring) {
             return None;
         }
-        self.ring = Some(ring.clone());
+        if let Some(before) = self.ring.replace(ring.clone()) {
+            self.assembler.ring_changed(&before, &ring, self.us.node);
+        }
         Some(Event::Ring(ring))
     }
 

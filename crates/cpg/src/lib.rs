@@ -39,7 +39,7 @@
 //! - A [`Member`] sends. [`send`](Member::send) waits out flow control and membership changes, with a
 //!   deadline; [`send_confirmed`](Member::send_confirmed) also waits for the local delivery.
 //! - [`Events`] is a stream of configurations, messages and rings.
-//! - A message of up to [`MAX_UNFRAGMENTED`] bytes is atomic: a member that joins meanwhile receives it, or has
+//! - A message of up to [`MAX_UNFRAGMENTED`] bytes is sent whole: a member that joins meanwhile receives it, or has
 //!   joined after it. A longer one is fragmented, in libcpg's format, and reassembled within limits
 //!   ([`Builder::max_message`]). A member that joins in the middle of one gets [`Event::Missed`], or with libcpg nothing.
 //! - A member that reads too slowly, receives more than its limits allow, or loses its connection
@@ -53,11 +53,25 @@
 //! - Each side of a partition has a group of its own, with or without quorum, and a merge exchanges no
 //!   messages.
 //! - A message sent while the ring is broken is delivered seconds later, in the next configuration.
-//! - After a merge or a long pause, other nodes may discard the first messages that a node had queued, while the
-//!   node delivers them to itself: corosync packs messages together, and cannot use a packet that
-//!   continues one it has missed.
+//! - Some members can miss messages [around a merge](#messages-around-a-merge).
 //!
 //! [`view::Replica`] handles all of these. `examples/counter` is a replicated counter built on it.
+//!
+//! # Messages around a merge
+//!
+//! corosync loses messages of any length in two ways, and tells neither libcpg nor this crate:
+//!
+//! - **After a merge or a long pause, other nodes may discard the first messages that a node had queued**, while
+//!   the node delivers them to itself. corosync packs messages together, and cannot use a packet that
+//!   continues one it has missed.
+//! - **A partition can go unreported**, if yet another ring forms before the merged ring has synchronized. A member
+//!   then misses what the other side has sent, and gets only an [`Event::Ring`]. The ring's number rises by 12 or
+//!   more, but it can do that without a loss too.
+//!
+//! A fragmented message that spans such a rise is reported as [`Event::Missed`], because its end may belong to a later
+//! message. The exception is a ring with a new node, which usually explains the rise: the message is delivered then.
+//!
+//! To detect every gap, number the messages, or use [`view`].
 //!
 //! # Messages under overload
 //!
@@ -81,9 +95,9 @@
 //! # Messages over sockets
 //!
 //! With `system.qb_ipc_type: socket`, the kernel's `net.core.wmem_max` limits the size of a message: its
-//! default of 212992 allows 425,752 bytes. A member on such a node fragments longer ones, which are then not atomic.
+//! default of 212992 allows 425,752 bytes. A member on such a node fragments longer ones, which a join can then split.
 //! libcpg and members on other nodes do not, and corosync drops what it cannot deliver to a member, which **cannot detect that**.
-//! So set the limit to 1048576 on all nodes; connecting logs a warning if it is lower.
+//! So set the limit to at least 1048576 on all nodes; connecting logs a warning if it is lower.
 //!
 //! # Cancel safety
 //!

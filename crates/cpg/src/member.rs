@@ -15,8 +15,8 @@ use crate::confirmations::{Confirmations, Delivered};
 
 /// The longest message that a [`Member`] sends in one piece: 1,040,000 bytes.
 ///
-/// Such a message is atomic: a member that joins meanwhile receives it, or has joined after it. The limit
-/// can be [lower over sockets](crate#messages-over-sockets).
+/// No join can split such a message: a member that joins meanwhile receives it, or has joined after it. A
+/// [merge](crate#messages-around-a-merge) can still lose it. The limit can be [lower over sockets](crate#messages-over-sockets).
 ///
 /// It is just below libcpg's, [`MAX_PAYLOAD`](crate::MAX_PAYLOAD). A message of that size can take all the
 /// room that corosync's flow control keeps free, which makes corosync drop later messages.
@@ -86,6 +86,10 @@ const RESTARTED: Hint = Hint::new(
      shorter messages, or allow more time",
 )
 .with_setting(crate::Setting::CallTimeout);
+
+/// The hint for a message that is longer than the member's own limit.
+const RAISE_LIMIT: Hint = Hint::new("split the message, or raise the limit of every member")
+    .with_setting(crate::Setting::MaxMessage);
 
 /// The hint for a message that [`Member::try_send`] would have to fragment.
 const UNFRAGMENTED: Hint = Hint::new("use `send`, which fragments it");
@@ -429,7 +433,8 @@ impl Member {
     #[inline]
     fn admit(&self, len: usize) -> Result<(), Error> {
         if len > self.max_message {
-            return Err(Error::invalid_input(PayloadTooLong { len, most: self.max_message }));
+            let error = Error::invalid_input(PayloadTooLong { len, most: self.max_message });
+            return Err(error.with_hint(RAISE_LIMIT));
         }
         if self.confirmations.has_left() {
             return Err(self.explain(self.client.close_error()));

@@ -16,6 +16,7 @@ mod overload;
 mod parts;
 pub(crate) mod released;
 mod replica;
+mod rings;
 mod runtimes;
 mod schedules;
 mod sending;

@@ -83,6 +83,8 @@ fn a_message_that_is_longer_than_allowed_ends_the_membership() {
         let (member, mut events) = narrow.join("g").await.unwrap();
         let (other, mut others) = wide.join("g").await.unwrap();
         until_members(&mut events, 2).await;
+        let refusal = member.send(numbered(0, 2 * MAX_PAYLOAD + 1)).await.unwrap_err().to_string();
+        assert!(refusal.contains("too long") && refusal.contains("`max_message`"), "{refusal}");
         other.send(numbered(0, 2 * MAX_PAYLOAD)).await.unwrap();
         other.send(numbered(1, 2 * MAX_PAYLOAD + 1)).await.unwrap();
         other.send(numbered(2, 4)).await.unwrap();

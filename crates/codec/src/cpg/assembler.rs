@@ -2,7 +2,11 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::{Bytes, BytesMut};
 
-use super::{Address, FragmentType, MAX_MEMBERS, PartialDeliver};
+use super::{Address, FragmentType, MAX_MEMBERS, PartialDeliver, TotemConfchg};
+use crate::corosync::NodeId;
+
+/// The least by which three rings raise the ring's sequence number.
+const THREE_RINGS: u64 = 12;
 
 /// Reassembles fragmented messages, whose fragments may be interleaved between senders.
 ///
@@ -12,6 +16,9 @@ use super::{Address, FragmentType, MAX_MEMBERS, PartialDeliver};
 /// A sender can abandon a message without notice. When there is no room for another, the message
 /// that has been idle longest is therefore evicted. That is an error only if more of its fragments
 /// arrive.
+///
+/// Fragments do not name their message. Call [`left`](Self::left) and [`ring_changed`](Self::ring_changed),
+/// or the start of one message can be joined to the end of another.
 #[derive(Debug)]
 pub struct Assembler {
     bounds: Bounds,
@@ -77,8 +84,8 @@ impl Assembler {
 
     /// Adds a fragment, and returns the message if it is complete.
     ///
-    /// Returns `None` if more fragments are needed, or if the first was sent before this process
-    /// joined.
+    /// Returns `None` if more fragments are needed, or if the start of the message was not received or
+    /// was discarded.
     ///
     /// # Errors
     ///
@@ -130,6 +137,24 @@ impl Assembler {
         self.forgotten.remove(&member);
     }
 
+    /// Discards the incomplete messages from other nodes than `local`, if the change from the ring
+    /// `before` to the ring `after` can hide a partition.
+    ///
+    /// corosync reports a partition when it has synchronized the merged ring. If yet another ring interrupts
+    /// that step, it reports only the last ring, and no member leaves. The sender has then been in three
+    /// rings: one without the local node, the merged one, and the last one.
+    ///
+    /// A node that enters the ring can raise the sequence number just as far, and no message is lost
+    /// then. Such a change discards nothing, so a partition that ends at that moment stays hidden.
+    pub fn ring_changed(&mut self, before: &TotemConfchg, after: &TotemConfchg, local: NodeId) {
+        let rise = after.ring_id.seq.saturating_sub(before.ring_id.seq);
+        let has_new_node = after.nodes.iter().any(|node| !before.nodes.contains(node));
+        if rise >= THREE_RINGS && !has_new_node {
+            let remote = self.parts.extract_if(|sender, _| sender.node != local);
+            self.held -= remote.map(|(_, parts)| parts.bytes.len()).sum::<usize>();
+        }
+    }
+
     /// Returns the number of incomplete messages, and their total size in bytes.
     pub fn under_way(&self) -> (usize, usize) {
         (self.parts.len(), self.held)
@@ -164,7 +189,7 @@ impl Default for Assembler {
 mod tests {
     use super::FragmentType::{Continued, First, Last};
     use super::*;
-    use crate::corosync::NodeId;
+    use crate::corosync::RingId;
 
     fn part(pid: u32, total: u32, kind: FragmentType, payload: &'static str) -> PartialDeliver {
         let from = Address::new(NodeId::new(1), pid);
@@ -205,6 +230,29 @@ mod tests {
         assembler.left(Address::new(NodeId::new(1), 1));
         assert_eq!(assembler.push(&part(1, 4, Last, "cd")), Ok(None));
         assert_eq!(assembler.under_way(), (0, 0));
+    }
+
+    #[test]
+    fn only_three_rings_without_a_new_node_discard_a_remote_message() {
+        let ring = |seq, nodes: &[u32]| {
+            let nodes = Vec::from_iter(nodes.iter().copied().map(NodeId::new));
+            TotemConfchg::new(RingId::new(NodeId::new(1), seq), nodes)
+        };
+        for (after, local, is_kept) in [
+            (ring(104, &[1, 2, 3]), 2, true),
+            (ring(111, &[1, 2, 3]), 2, true),
+            (ring(112, &[1, 2, 3]), 2, false),
+            (ring(112, &[1, 2]), 2, false),
+            (ring(112, &[1, 2, 3]), 1, true),
+            (ring(900, &[1, 2, 3, 4]), 2, true),
+        ] {
+            let mut assembler = small();
+            assert_eq!(assembler.push(&part(1, 4, First, "ab")), Ok(None));
+            assembler.ring_changed(&ring(100, &[1, 2, 3]), &after, NodeId::new(local));
+            let message = assembler.push(&part(1, 4, Last, "cd")).unwrap();
+            assert_eq!(message.is_some(), is_kept, "{after:?} on node {local}");
+            assert_eq!(assembler.under_way(), (0, 0));
+        }
     }
 
     #[test]

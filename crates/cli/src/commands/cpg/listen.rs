@@ -139,7 +139,7 @@ fn event_text(event: &Event) -> String {
         }
         Event::Message(Message { from, payload, .. }) => format!("{from}: {}", quoted(payload)),
         Event::Missed { from, len, .. } => {
-            format!("{from}: missed {len} bytes, sent while this process was joining")
+            format!("{from}: missed {len} bytes, sent during a join or a change of the ring")
         }
         Event::Ring(ring) => {
             let nodes = labelled_list("nodes", ring.nodes.iter().map(ToString::to_string));
