@@ -1,5 +1,6 @@
 //! The ConfD client against the fake ConfD and against captures.
 
+mod cancelled;
 mod cluster;
 mod common;
 mod connecting;

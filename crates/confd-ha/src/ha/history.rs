@@ -8,7 +8,9 @@
 use std::collections::VecDeque;
 
 use quorate_codec::confd_ha::session::Answered;
-use quorate_codec::confd_ha::{BeSecondary, HaEvent, HaState, Order, Reply, StatusReply, Wait};
+use quorate_codec::confd_ha::{
+    Answer, BeSecondary, HaEvent, HaState, Order, Reply, StatusReply, Wait,
+};
 
 use super::roles::{Joined, Roles, sets_role};
 use crate::UnknownReason;
@@ -307,8 +309,11 @@ impl History {
     }
 
     /// Records that nobody waits for the answer to the last order any more.
+    ///
+    /// The role is unknown until that answer arrives. A join without an answer needs no such wait: it
+    /// has [invalidated](Self::invalidated) the role, so each watch queries the status.
     pub(super) fn abandoned(&mut self, order: &Order) {
-        if sets_role(order) {
+        if sets_role(order) && order.answer() != Answer::Nothing {
             self.roles.abandoned();
         }
     }
