@@ -1,7 +1,8 @@
 //! Any user can listen at a free address. Each test has its own network, `/tmp` and `/run`.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt, chown, lchown, symlink};
+use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::Place;
 use quorate_tests::host::{can_switch_users, has_ipv6};
 use quorate_tests::live::skip_unless;
-use quorate_tests::process::{run_only, stdout};
+use quorate_tests::process::{Running, run_only, stdout};
 use quorate_tests::runtime::{Background, without_tokio};
 use quorate_tests::warnings::Warnings;
 use rustix::process::Uid;
@@ -44,6 +45,22 @@ fn path_of_another_user_leads_nowhere() {
 #[test]
 fn another_user_gets_nothing_at_any_address_of_this_host() {
     run_isolated("child_body_tries_each_address", &[]);
+}
+
+#[test]
+fn another_user_gets_nothing_at_a_link_local_address_in_another_zone() {
+    skip_unless!(has_ipv6());
+    run_isolated("child_body_reaches_its_own_address_over_a_link", &[]);
+}
+
+#[test]
+fn burst_of_connections_waits_for_a_trusted_daemon_with_a_short_backlog() {
+    run_isolated("child_body_overflows_the_backlog", &[]);
+}
+
+#[test]
+fn directory_of_a_process_can_name_a_socket() {
+    run_isolated("child_body_follows_a_link_of_a_process", &[]);
 }
 
 #[test]
@@ -303,6 +320,71 @@ async fn child_body_tries_each_address() {
 
 #[tokio::test]
 #[ignore = "the body of a child process"]
+async fn child_body_reaches_its_own_address_over_a_link() {
+    set_up();
+    shell(
+        "ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up
+         ip address add fe80::1/64 dev v0 nodad; ip address add fe80::2/64 dev v1 nodad",
+    );
+    let builder = Client::builder().tcp("[fe80::1%v1]:4700");
+    let stranger = Stranger::new();
+    let fake = stranger.listen("[::]:4700").await;
+    assert_untrusted(&builder, ":4700", "Builder::server_uids([4242])").await;
+    assert_eq!(fake.connections(), 0);
+    use_daemon(builder.server_uids([STRANGER])).await;
+}
+
+/// Connections that meet a full backlog are retransmitted together. The kernel answers some of them with
+/// a SYN cookie, and then drops their last ACK.
+#[tokio::test]
+#[ignore = "the body of a child process"]
+async fn child_body_overflows_the_backlog() {
+    const CALLS: usize = 20;
+    set_up();
+    shell("echo 2 >/proc/sys/net/ipv4/tcp_syncookies; echo 5 >/proc/sys/net/core/somaxconn");
+    let _daemon = fake_at(CONFD).start().await.unwrap();
+    shell("echo 128 >/proc/sys/net/core/somaxconn");
+    let mut proxy = Proxy::new();
+    let listen = Place::Unix("/tmp/proxy".into());
+    proxy.confd(Place::Tcp(CONFD.parse().unwrap()), listen).await.unwrap();
+    let direct = Client::builder().connect_timeout(Duration::from_secs(60));
+    for builder in [direct.clone(), direct.unix("/tmp/proxy")] {
+        let calls = (0..CALLS).map(|_| builder.set_read_only(true));
+        futures::future::try_join_all(calls).await.unwrap();
+    }
+}
+
+#[tokio::test]
+#[ignore = "the body of a child process"]
+async fn child_body_follows_a_link_of_a_process() {
+    set_up();
+    shell("mkdir -p /run/hidden/nso; install -d -o 4242 /run/hidden/own");
+    let stranger = Stranger::new();
+    let _of_root = fake_at("/run/hidden/nso/ipc").start().await.unwrap();
+    let of_stranger = stranger.listen("/run/hidden/own/ipc").await;
+    let start_in = |directory: &str, uid: u32| {
+        Running::start(Command::new("sleep").arg("600").current_dir(directory).uid(uid))
+    };
+    let processes = [
+        start_in("/run/hidden/nso", 0),
+        start_in("/run/hidden/nso", STRANGER),
+        start_in("/run/hidden/own", STRANGER),
+    ];
+    let [trusted, lure, foreign] = processes
+        .each_ref()
+        .map(|process| Client::builder().unix(format!("/proc/{}/cwd/ipc", process.id())));
+    // As for a process in a container, the text of its link then leads nowhere.
+    shell("mount -t tmpfs tmpfs /run/hidden");
+
+    use_daemon(trusted).await;
+    assert_untrusted(&lure, "/cwd", "Builder::server_uids([4242])").await;
+    assert_untrusted(&foreign, "/cwd", "Builder::server_uids([4242])").await;
+    assert_eq!(of_stranger.connections(), 0);
+    use_daemon(foreign.server_uids([STRANGER])).await;
+}
+
+#[tokio::test]
+#[ignore = "the body of a child process"]
 async fn child_body_meets_an_inherited_listener() {
     set_up();
     let stranger = Stranger::new();
@@ -427,8 +509,9 @@ async fn child_body_starts_an_unmapped_client() {
     let stranger = Stranger::new();
     let fakes = [stranger.listen(CONFD).await, stranger.listen(SOCKET).await];
     shell("chmod 777 /tmp/nso/nso-ipc");
+    // The program's own path is hidden if that is in `/tmp`.
     let mut child = Command::new("unshare");
-    child.arg("--user").arg(std::env::current_exe().unwrap());
+    child.args(["--user", "/proc/self/fd/0"]).stdin(File::open("/proc/self/exe").unwrap());
     let output = run_only(&mut child, "listeners::child_body_is_unmapped").output().unwrap();
     assert!(stdout(&output).contains("1 passed"), "{output:?}");
     assert!(fakes.iter().all(|fake| fake.connections() == 0));

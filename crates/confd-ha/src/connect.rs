@@ -58,7 +58,7 @@ async fn handshake(
     let access = options.secret.is_some().then_some(options.access_check);
     let Options { library, sizes, .. } = *options;
     let request = HandshakeRequest { kind, access, protocol, library, sizes };
-    let (socket, place) = socket::open(endpoint)
+    let (mut socket, place) = socket::open(endpoint)
         .await
         .map_err(|error| Error::connect(endpoint, error, options.nso))?;
     let closed = || {
@@ -75,7 +75,9 @@ async fn handshake(
         }
         other => Error::unexpected("the handshake", &other),
     };
-    let checked = socket::check_listener(&socket, place, &options.trust).await;
+    let checked = socket::check_listener(&mut socket, place, &options.trust).await;
+    socket::set_tcp_options(&socket)
+        .map_err(|error| Error::connect(endpoint, error, options.nso))?;
     let mut framed = Framed::new(socket, Handshake::new());
     let unknown = |error, lacks_netlink| {
         Error::from(Cause::UnknownListener { endpoint: place.clone(), error, lacks_netlink })

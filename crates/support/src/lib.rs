@@ -11,6 +11,8 @@ pub mod escape;
 #[doc(hidden)]
 pub mod input;
 #[cfg(feature = "tcp")]
+mod netlink;
+#[cfg(feature = "tcp")]
 #[doc(hidden)]
 pub mod tcp;
 #[cfg(feature = "text")]

@@ -19,7 +19,9 @@ use netlink_packet_sock_diag::{
     AF_INET, AF_INET6, IPPROTO_TCP, SockDiagMessage, TCP_ESTABLISHED, TCP_LISTEN, TCP_SYN_RECV,
     TCP_SYN_SENT,
 };
-use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink};
+use rustix::net::{self, RecvFlags};
+
+use crate::netlink;
 
 /// The kernel's longest datagram of a list.
 const DATAGRAM_LEN: usize = 32 * 1024;
@@ -70,7 +72,7 @@ pub enum State {
 /// # Errors
 ///
 /// Fails if the kernel cannot be asked, as in a sandbox without netlink.
-pub fn connection(local: SocketAddr, remote: SocketAddr) -> io::Result<Option<Socket>> {
+fn connection(local: SocketAddr, remote: SocketAddr) -> io::Result<Option<Socket>> {
     Ok(look_up(local, remote)?.filter(|socket| socket.state != State::Listen))
 }
 
@@ -155,15 +157,11 @@ fn list(states: StateFlags, local_port: u16, remote_port: u16) -> io::Result<Vec
 
 /// Sends one request, and reads its whole answer.
 fn ask(flags: u16, states: StateFlags, socket_id: SocketId) -> io::Result<Vec<Socket>> {
-    let kernel = net::socket_with(
-        AddressFamily::NETLINK,
-        SocketType::DGRAM,
-        SocketFlags::CLOEXEC,
-        Some(netlink::SOCK_DIAG),
-    )?;
-    // No process can send to a socket that is connected to the kernel.
-    net::connect(&kernel, &netlink::SocketAddrNetlink::new(0, 0))?;
-    net::send(&kernel, &encode(flags, states, socket_id), SendFlags::empty())?;
+    let family = if socket_id.source_address.is_ipv4() { AF_INET } else { AF_INET6 };
+    let extensions = ExtensionFlags::empty();
+    let request = InetRequest { family, protocol: IPPROTO_TCP, extensions, states, socket_id };
+    let request = NetlinkMessage::from(SockDiagMessage::InetRequest(request));
+    let kernel = netlink::send(Some(net::netlink::SOCK_DIAG), flags, request)?;
 
     let mut sockets = Vec::new();
     let mut datagram = vec![0; DATAGRAM_LEN];
@@ -186,18 +184,6 @@ fn ask(flags: u16, states: StateFlags, socket_id: SocketId) -> io::Result<Vec<So
             return Ok(sockets);
         }
     }
-}
-
-fn encode(flags: u16, states: StateFlags, socket_id: SocketId) -> Vec<u8> {
-    let family = if socket_id.source_address.is_ipv4() { AF_INET } else { AF_INET6 };
-    let extensions = ExtensionFlags::empty();
-    let request = InetRequest { family, protocol: IPPROTO_TCP, extensions, states, socket_id };
-    let mut message = NetlinkMessage::from(SockDiagMessage::InetRequest(request));
-    message.header.flags = flags;
-    message.finalize();
-    let mut bytes = vec![0; message.buffer_len()];
-    message.serialize(&mut bytes);
-    bytes
 }
 
 fn failed(error: &io::Error) -> io::Error {

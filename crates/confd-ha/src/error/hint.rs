@@ -131,8 +131,9 @@ pub(super) fn for_cause(cause: &Cause, may_have_executed: bool) -> Option<Hint> 
         }
         Cause::UnknownListener { lacks_netlink: true, .. } => Hint::set(
             Setting::TrustAnyListener,
-            "allow netlink sockets (for systemd, add AF_NETLINK to RestrictAddressFamilies), or if \
-             no other user can listen there, turn this check off",
+            "use the daemon's Unix socket, or allow netlink sockets in the sandbox (for systemd, add \
+             AF_NETLINK to RestrictAddressFamilies; gVisor, WSL 1 and qemu-user cannot). If no \
+             other user can listen there, turn this check off",
         ),
         Cause::UnknownListener { .. } => Hint::set(
             Setting::TrustAnyListener,

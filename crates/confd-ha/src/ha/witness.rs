@@ -134,7 +134,7 @@ async fn is_alive(options: &Options) -> bool {
     };
     // A running daemon stays silent. One that is starting sends a byte.
     let rejection = async {
-        match socket::check_listener(&probe, place, &options.trust).await {
+        match socket::check_listener(&mut probe, place, &options.trust).await {
             Err(untrusted @ Refusal::Untrusted { .. }) => Err(untrusted),
             _ => Ok(probe.read_u8().await),
         }

@@ -72,7 +72,7 @@ pub(super) async fn check(endpoint: &Endpoint, trust: &Trust) -> Option<Result<(
     let check = async {
         match endpoint {
             Endpoint::Tcp { host, port } => {
-                Some(trust.check_tcp(&TcpStream::connect((&**host, *port)).await.ok()?).await)
+                Some(trust.check_tcp(&mut TcpStream::connect((&**host, *port)).await.ok()?).await)
             }
             Endpoint::Unix(path) => {
                 Some(trust.check_unix(&UnixStream::connect(path).await.ok()?, path))

@@ -6,6 +6,7 @@
 
 mod path;
 mod port;
+mod route;
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -43,7 +44,7 @@ pub enum Refusal {
         /// The users that would have to be listed too.
         needed: Vec<u32>,
     },
-    /// The kernel does not answer questions about sockets.
+    /// The kernel does not answer questions about sockets or routes.
     NoNetlink(io::Error),
     /// The owner cannot be found for another reason.
     Unknown(io::Error),
@@ -57,6 +58,8 @@ impl Trust {
     /// At a local address, this waits until the connection is accepted, however long that takes. The
     /// user that accepts it need not be the one that has bound the port.
     ///
+    /// If the listener has dropped the connection, this replaces `stream`. Set its options afterwards.
+    ///
     /// # Errors
     ///
     /// Fails unless the address is remote, or both of those users are trusted.
@@ -64,7 +67,7 @@ impl Trust {
     /// # Cancel safety
     ///
     /// This method is cancel safe.
-    pub async fn check_tcp(&self, stream: &TcpStream) -> Result<(), Refusal> {
+    pub async fn check_tcp(&self, stream: &mut TcpStream) -> Result<(), Refusal> {
         if self.any_listener {
             return Ok(());
         }

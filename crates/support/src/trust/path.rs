@@ -1,5 +1,6 @@
 //! The directories and links that lead to a Unix socket.
 
+use std::fs::Metadata;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
@@ -43,18 +44,29 @@ pub fn entries(path: &Path) -> io::Result<Vec<Entry>> {
                 break;
             }
             let metadata = step.symlink_metadata()?;
+            let mut add = |owner, is_in_shared_directory| {
+                entries.push(Entry { path: step.to_owned(), owner, is_in_shared_directory });
+            };
             if metadata.is_symlink() {
                 // Without a final slash, which would hide that the target is a link too.
-                pending.push(step.with_file_name(step.read_link()?).components().collect());
+                let target: PathBuf = step.with_file_name(step.read_link()?).components().collect();
+                if target.symlink_metadata().is_err() && is_in_proc(&metadata) {
+                    // The kernel follows `/proc/PID/cwd` even if its text leads nowhere, as for a container.
+                    // The way is unknown then, so the process and its directory both count as shared.
+                    add(metadata.uid(), true);
+                    add(step.metadata()?.uid(), true);
+                    continue;
+                }
+                pending.push(target);
             }
-            entries.push(Entry {
-                path: step.to_owned(),
-                owner: metadata.uid(),
-                is_in_shared_directory: is_in_shared_directory(step)?,
-            });
+            add(metadata.uid(), is_in_shared_directory(step)?);
         }
     }
     Err(rustix::io::Errno::LOOP.into())
+}
+
+fn is_in_proc(entry: &Metadata) -> bool {
+    Path::new("/proc/self").symlink_metadata().is_ok_and(|own| own.dev() == entry.dev())
 }
 
 fn is_in_shared_directory(path: &Path) -> io::Result<bool> {
