@@ -8,7 +8,7 @@ use quorate::{cmap, cpg};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::corosync::engine::{Config, ServiceName};
 use quorate_fixtures::replay::{Playback, ReplayError};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::our_uid;
 use super::playback::{cmap_client, cpg_client, proxy_for, recording_of, saved};
@@ -170,7 +170,22 @@ async fn error_says_that_a_replica_cannot_be_replayed() {
         Playback::start(recording_of(async |_, service| program(service).await).await).unwrap();
     let error =
         playback.verify(Box::pin(program(playback.service()))).await.unwrap_err().to_string();
-    assert!(error.contains("`Replica` cannot be replayed"), "{error}");
+    assert!(error.contains("`Group` and `Replica` cannot be replayed"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_says_that_a_group_cannot_be_replayed() {
+    let program = async |service: &str, pid: u32| {
+        let options = ConnectOptions::new(service).server_uids(our_uid());
+        let builder = view::Builder::new().cpg(cpg::Builder::new().pid(pid));
+        let mut group = builder.connect_options(options).join("group").await.unwrap();
+        let _no_view = timeout(Duration::from_secs(5), group.next()).await;
+    };
+    let recording = recording_of(async |_, service| program(service, 7).await).await;
+    let playback = Playback::start(recording).unwrap();
+    let verified = playback.verify(Box::pin(program(playback.service(), 8))).await;
+    let error = verified.unwrap_err().to_string();
+    assert!(error.contains("`Group` and `Replica` cannot be replayed"), "{error}");
 }
 
 /// Confirms two equal messages at once, or `gap` apart. The second then follows a marker.
