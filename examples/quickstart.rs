@@ -6,6 +6,7 @@
 //! both be quorate for a while.
 
 use std::error::Error;
+use std::path::Path;
 
 use futures::StreamExt;
 use quorate::confd_ha::{self, Node, Wait};
@@ -44,8 +45,9 @@ async fn follow_a_partition() -> Result<(), Box<dyn Error>> {
 /// Makes one ConfD the primary and another its secondary, and prints the events of both.
 async fn join_a_primary() -> Result<(), Box<dyn Error>> {
     let cluster = Cluster::new();
-    let (_fake1, node1) = start_confd(&cluster, "10.0.0.1").await?;
-    let (_fake2, node2) = start_confd(&cluster, "10.0.0.2").await?;
+    let sockets = tempfile::tempdir()?;
+    let (_fake1, node1) = start_confd(&cluster, "10.0.0.1", &sockets.path().join("node1")).await?;
+    let (_fake2, node2) = start_confd(&cluster, "10.0.0.2", &sockets.path().join("node2")).await?;
     // Subscribe first: a daemon reports only changes.
     let events1 = node1.events().subscribe().await?.map(|event| ("node1", event));
     let events2 = node2.events().subscribe().await?.map(|event| ("node2", event));
@@ -64,10 +66,11 @@ async fn join_a_primary() -> Result<(), Box<dyn Error>> {
 async fn start_confd(
     cluster: &Cluster,
     ha_address: &str,
+    socket: &Path,
 ) -> Result<(FakeConfd, confd_ha::Client), Box<dyn Error>> {
-    let fake = FakeConfd::builder().cluster(cluster).ha_address(ha_address);
-    let fake = fake.tcp("127.0.0.1:0").start().await?;
-    let address = fake.tcp_addr().ok_or("the fake does not listen")?.to_string();
-    let client = confd_ha::Client::builder().tcp(address).token("secret").connect().await?;
+    let fake = FakeConfd::builder().cluster(cluster).ha_address(ha_address).unix(socket);
+    let fake = fake.start().await?;
+    // Without `unix`, the client connects to ConfD's default TCP port.
+    let client = confd_ha::Client::builder().unix(socket).token("secret").connect().await?;
     Ok((fake, client))
 }

@@ -60,7 +60,7 @@ impl Daemon<FakeConfd> {
 
     /// Returns the default settings, with this daemon's address.
     pub(crate) fn client(&self) -> confd_ha::Builder {
-        let builder = confd_ha::Client::builder().token("token");
+        let builder = confd_ha::Client::builder().token("token").trust_any_listener(true);
         match self.fake.unix_path() {
             Some(path) => builder.unix(path),
             None => builder.tcp(self.fake.tcp_addr().expect("the fake has no address").to_string()),

@@ -10,6 +10,7 @@ use confd_ha::{
     Reconnect, Sizes, TrailingNewline,
 };
 use quorate_fixtures::confd::{Delivery, FakeConfd, Greeting};
+use quorate_tests::loopback::confd_at;
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
@@ -81,7 +82,7 @@ async fn size_mismatch_error_names_the_required_sizes() {
 #[tokio::test]
 async fn sizes_are_not_checked_and_the_retry_has_the_daemons_version() {
     let script = Script::start().await;
-    let connecting = Client::builder().tcp(script.address()).token("t").connect();
+    let connecting = confd_at(script.address()).token("t").connect();
     let daemon = async {
         let first = script.accept_with(&[1, 0, 87, 8, 7, 0, 0, 60, 18]).await.request;
         (first, script.accept().await.request)
@@ -98,7 +99,8 @@ async fn first_of_connects_to_the_first_reachable_endpoint() {
     let address = daemon.tcp_addr().unwrap();
     let tcp = Endpoint::parse_tcp(&address.to_string()).unwrap();
     let missing = || Endpoint::Unix("/nonexistent/nso-ipc".into());
-    let at = |places| Client::builder().token("t").endpoint(Endpoint::FirstOf(places)).connect();
+    let builder = daemon.builder();
+    let at = |places| builder.clone().endpoint(Endpoint::FirstOf(places)).connect();
     at(vec![missing(), tcp.clone()]).await.unwrap().status().await.unwrap();
     at(vec![tcp.clone(), missing()]).await.unwrap().status().await.unwrap();
     // The error names each endpoint and why it failed.
@@ -154,7 +156,7 @@ async fn reply_is_read_from_a_daemon_that_closes_before_the_request() {
 #[tokio::test]
 async fn reset_during_the_handshake_suggests_a_secret() {
     let script = Script::start().await;
-    let connecting = Client::builder().tcp(script.address()).token("t").connect();
+    let connecting = confd_at(script.address()).token("t").connect();
     let (result, _first_byte) = tokio::join!(connecting, async {
         script.listener.accept().await.unwrap().0.read_u8().await.unwrap()
     });
@@ -221,8 +223,7 @@ async fn trailing_newline_is_part_of_the_secret_unless_stripped() {
 async fn handshake_has_the_configured_versions_sizes_and_access_check() {
     for (check, kind) in [(AccessCheck::Md5, 0x80 | 17), (AccessCheck::Sha256, 0xc0 | 17)] {
         let script = Script::start().await;
-        let builder = Client::builder()
-            .tcp(script.address())
+        let builder = confd_at(script.address())
             .token("t")
             .protocol(ProtocolVersion(82))
             .library(LibraryVersion::new(8, 2, 5))

@@ -4,7 +4,8 @@
 use std::assert_matches;
 use std::time::Duration;
 
-use confd_ha::{Builder, Client, ErrorKind, Event, HaState, Reconnect};
+use confd_ha::{Builder, ErrorKind, Event, HaState, Reconnect};
+use quorate_tests::loopback::confd_at;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{advance, timeout};
 
@@ -12,7 +13,7 @@ use crate::common::script::{OK, STATUS_NONE, Script};
 use crate::common::{LONG, next};
 
 fn builder(script: &Script) -> Builder {
-    Client::builder().tcp(script.address()).token("t")
+    confd_at(script.address()).token("t")
 }
 
 /// An event arrives before each reply, and the loop sends a new order in each iteration.

@@ -10,6 +10,7 @@ use confd_ha::{Client, Error, ErrorKind, HaEvent, Reconnect, Wait};
 use futures::FutureExt;
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::live::wait_until;
+use quorate_tests::loopback::confd_at;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, spawn_blocking, yield_now};
 use tokio::time::{advance, timeout};
@@ -85,7 +86,7 @@ impl World {
         // If a step hangs, the clock runs on to its timeout.
         spawn_blocking(move || held.recv_timeout(2 * LONG));
         let script = Script::start().await;
-        let mut builder = Client::builder().tcp(script.address()).token("t");
+        let mut builder = confd_at(script.address()).token("t");
         if reconnects {
             builder = builder.reconnect(Reconnect::new().first_pause(HOUR).longest_pause(HOUR));
         }

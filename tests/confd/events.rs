@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use confd_ha::events::SubscriptionForm;
-use confd_ha::{CdbInitialized, Client, ErrorCode, ErrorKind, Event, EventMask, HaEvent, Node};
+use confd_ha::{CdbInitialized, ErrorCode, ErrorKind, Event, EventMask, HaEvent, Node};
 use futures::StreamExt;
 use quorate_codec::confd_ha::term::{Dialect, Term};
 use quorate_codec::confd_ha::{Notification, Subscription};
 use quorate_fixtures::confd::{Delivery, FakeConfd};
+use quorate_tests::loopback::confd_at;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -131,7 +132,7 @@ async fn shutdown_and_compaction_notifications_are_delivered() {
 #[tokio::test]
 async fn going_down_is_requested_with_a_positive_mask() {
     let script = Script::start().await;
-    let builder = Client::builder().tcp(script.address()).events().unwrap();
+    let builder = confd_at(script.address()).events().unwrap();
     let subscribe = builder.heartbeat(Duration::from_secs(10)).system_going_down().subscribe();
     let daemon = async { script.accept().await.frame().await };
     let (_, frame) = tokio::join!(subscribe, daemon);

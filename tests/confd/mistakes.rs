@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use confd_ha::{Client, ErrorKind};
+use confd_ha::ErrorKind;
 use futures::StreamExt;
 use quorate_fixtures::confd::{FakeConfd, Greeting};
+use quorate_tests::loopback::confd_at;
 use quorate_tests::text::assert_says;
 use tokio::io::AsyncWriteExt;
 
@@ -17,7 +18,7 @@ async fn connecting_to_the_port_of_another_program() {
     let other = Script::start().await;
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = other.address();
-    let plain = Client::builder().tcp(&address).token("t");
+    let plain = confd_at(&address).token("t");
     let with_secret = plain.clone().access_secret("secret");
     let banner = b"SSH-2.0-OpenSSH_9.2p1\r\n".as_slice();
     for (builder, greeting, kind) in [

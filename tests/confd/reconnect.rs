@@ -4,10 +4,11 @@ use std::assert_matches;
 use std::pin::pin;
 use std::time::Duration;
 
-use confd_ha::{Client, ErrorKind, Event, HaEvent, HaState, Reconnect};
+use confd_ha::{ErrorKind, Event, HaEvent, HaState, Reconnect};
 use futures::FutureExt;
 use quorate_codec::confd_ha::OrderNumber;
 use quorate_fixtures::confd::{FakeConfd, Greeting, Reaction};
+use quorate_tests::loopback::confd_at;
 use quorate_tests::warnings::Warnings;
 use tokio::time::{sleep, timeout};
 
@@ -67,7 +68,7 @@ async fn including_first_waits_for_the_daemon_to_start() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
     daemon.fake.stop().await;
-    let builder = Client::builder().tcp(&address).token("t");
+    let builder = confd_at(&address).token("t");
     // Without `including_first`, the first connection is not retried.
     let error = builder.clone().reconnect(quick()).connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
@@ -226,7 +227,7 @@ async fn client_is_closed_after_the_last_attempt() {
 async fn client_without_a_policy_reconnects_only_on_request() {
     let daemon = Daemon::start(FakeConfd::builder()).await;
     let address = daemon.tcp_addr().unwrap().to_string();
-    let client = Client::builder().tcp(&address).token("t").connect().await.unwrap();
+    let client = confd_at(&address).token("t").connect().await.unwrap();
     daemon.fake.stop().await;
     let error = client.status().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Closed);

@@ -3,6 +3,7 @@
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Wait};
 use quorate_codec::confd_ha::{OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_tests::loopback::confd_at;
 
 use crate::common::{Daemon, node0};
 
@@ -78,8 +79,8 @@ async fn reason_is_truncated_and_escaped_only_in_the_error_text() {
 async fn hints_name_the_likely_cause_in_the_words_of_the_product() {
     let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
     let address = fake.tcp_addr().unwrap().to_string();
-    let either = Client::builder().tcp(&address).token("t");
-    let nso = Client::builder().nso().tcp(&address).token("t");
+    let either = confd_at(&address).token("t");
+    let nso = confd_at(&address).nso().token("t");
     let cases = [
         (&either, ErrorCode::BadState, "ha/enabled in confd.conf or ncs.conf"),
         (&either, ErrorCode::HaBadConfig, "tickTimeout in confd.conf, ha/tick-timeout in ncs.conf"),

@@ -10,6 +10,7 @@ use quorate_codec::confd_ha::{Notification, Order, Subscription, SyncAnswer};
 use quorate_fixtures::captures::confd::{Capture, all};
 use quorate_fixtures::captures::{Direction, Message};
 use quorate_fixtures::replay::{ConfdReplay, Place};
+use quorate_tests::loopback::confd_at;
 
 /// An HA socket or an event socket.
 #[derive(Default)]
@@ -90,7 +91,7 @@ async fn act(capture: &Capture, address: &str) -> Result<(), Stop> {
 
 fn builder(capture: &Capture, address: &str) -> Builder {
     // The vendor's clients do not retry with another version.
-    let builder = Client::builder().tcp(address).bad_version(BadVersion::Fail);
+    let builder = confd_at(address).bad_version(BadVersion::Fail);
     match &capture.secret_file {
         Some(file) => builder.access_secret(quorate_codec::confd_ha::access::secret_of_file(file)),
         None => builder,

@@ -5,12 +5,14 @@ use std::net::{TcpListener, TcpStream};
 
 use quorate_fixtures::live::{Network, available, wait_until};
 use quorate_support::tcp::{self, State};
+use quorate_tests::host::has_netlink;
 use quorate_tests::live::skip_unless;
 use rustix::fs::fstat;
 
 /// The list takes several datagrams.
 #[test]
 fn every_connection_of_a_port_is_listed_once() {
+    skip_unless!(has_netlink());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let connect = |_| [TcpStream::connect(address).unwrap(), listener.accept().unwrap().0];

@@ -33,6 +33,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "quorate",
             "quorate-codec",
             "quorate-fixtures",
+            "quorate-support",
             "votequorum",
         ],
     ),

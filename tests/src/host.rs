@@ -6,8 +6,10 @@
 use std::net::TcpListener;
 use std::os::unix::fs::fchown;
 use std::process::Command;
+use std::sync::LazyLock;
 
 use quorate_fixtures::live::skip;
+use quorate_support::tcp;
 use rustix::process::{Resource, Rlimit, geteuid, getrlimit, setrlimit};
 
 const NOBODY: u32 = 65534;
@@ -15,6 +17,17 @@ const NOBODY: u32 = 65534;
 /// Returns whether the loopback interface has IPv6.
 pub fn has_ipv6() -> bool {
     require(TcpListener::bind("[::1]:0").is_ok(), "its IPv6 case needs the address ::1")
+}
+
+/// Returns whether the kernel answers questions about sockets.
+pub fn has_netlink() -> bool {
+    require(!lacks_netlink(), "it needs netlink's sock_diag")
+}
+
+/// The opposite of [`has_netlink`], for a test that runs either way. Prints nothing.
+pub fn lacks_netlink() -> bool {
+    static LACKS: LazyLock<bool> = LazyLock::new(|| tcp::listeners(None).is_err());
+    *LACKS
 }
 
 /// Returns whether the test can act as another user. Root can, unless its user namespace has no

@@ -47,6 +47,7 @@ const MAX_FRAME_LEN: usize = u32::MAX as usize;
 /// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
 /// let client = Client::builder()
 ///     .tcp(address)
+/// #   .trust_any_listener(true)
 ///     .token("secret")
 ///     .call_timeout(Duration::from_secs(2))
 ///     .reconnect(Reconnect::new())

@@ -23,8 +23,10 @@
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 //! # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
+//! let daemon = Client::builder().tcp(address).token("secret");
+//! # let daemon = daemon.trust_any_listener(true);
 //! // Connecting evicts the daemon's previous controller.
-//! let client = Client::builder().tcp(address).token("secret").connect().await?;
+//! let client = daemon.connect().await?;
 //! client.be_primary("node0").await?;
 //! assert_eq!(client.status().await?.state, HaState::Primary);
 //! # Ok(())

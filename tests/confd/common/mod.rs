@@ -15,7 +15,7 @@ use confd_ha::{Builder, Client, Event, Events, HaEvent, Node};
 use quorate_fixtures::confd::{self, FakeConfd};
 use tempfile::TempDir;
 
-use quorate_tests::host::has_ipv6;
+use quorate_tests::host::{has_ipv6, lacks_netlink};
 use quorate_tests::loopback::own_address;
 
 /// A fake, and the directory of its unix socket if it has one.
@@ -71,7 +71,7 @@ impl Daemon {
 pub fn builder(fake: &FakeConfd) -> Builder {
     let builder = Client::builder().token("tok");
     match (fake.tcp_addr(), fake.unix_path()) {
-        (Some(address), _) => builder.tcp(address.to_string()),
+        (Some(address), _) => builder.tcp(address.to_string()).trust_any_listener(lacks_netlink()),
         (None, Some(path)) => builder.unix(path),
         (None, None) => panic!("the fake listens nowhere"),
     }

@@ -15,6 +15,7 @@ use confd_ha::{Builder, Client, Error, ErrorKind, Event, Events};
 use quorate_codec::confd_ha::Notification;
 use quorate_fixtures::confd::FakeConfd;
 use quorate_tests::host::has_ipv6;
+use quorate_tests::host::lacks_netlink;
 use quorate_tests::runtime;
 use quorate_tests::thorough::includes;
 use tempfile::TempDir;
@@ -92,7 +93,9 @@ impl Daemon {
     fn builder(&self) -> Builder {
         let builder = Client::builder().token("token").connect_timeout(LONG);
         match (self.fake.tcp_addr(), self.fake.unix_path()) {
-            (Some(address), _) => builder.tcp(address.to_string()),
+            (Some(address), _) => {
+                builder.tcp(address.to_string()).trust_any_listener(lacks_netlink())
+            }
             (None, Some(path)) => builder.unix(path),
             (None, None) => unreachable!("the fake has an endpoint"),
         }

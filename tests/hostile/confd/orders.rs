@@ -9,6 +9,7 @@ use confd_ha::ErrorKind::{Closed, Evicted, Protocol, Refused, Timeout};
 use confd_ha::{Client, Error, ErrorCode, ErrorKind, Node, Wait};
 use quorate_codec::confd_ha::{HaEvent, OrderNumber, Refusal};
 use quorate_fixtures::confd::{FakeConfd, Reaction};
+use quorate_tests::loopback::confd_at;
 
 use self::Outcome::{Answered, Ends, EndsAfterwards, Fails};
 use super::{Daemon, LONG, SHORT, Transport, expect, over_each_transport, patiently, run};
@@ -130,7 +131,7 @@ fn unsolicited_ok_fails_one_of_the_next_two_orders() {
     run(vec![()], async |(), _root| {
         let fake = FakeConfd::builder().tcp("127.0.0.1:0").peer(primary()).start().await.unwrap();
         fake.react(OrderNumber::BeSecondary, Reaction::AnswerAnyway);
-        let builder = Client::builder().token("token").tcp(fake.tcp_addr().unwrap().to_string());
+        let builder = confd_at(fake.tcp_addr().unwrap().to_string()).token("token");
         let client = builder.connect_timeout(LONG).connect().await.unwrap().with_timeout(LONG);
         Order::BeSecondaryNoWait.send(&client).await.unwrap();
 

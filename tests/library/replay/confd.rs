@@ -15,6 +15,8 @@ use quorate_fixtures::confd::{Cluster, FakeConfd, Reaction};
 use quorate_fixtures::corosync::FakeCorosync;
 use quorate_fixtures::record::Proxy;
 use quorate_fixtures::replay::{ConfdReplay, Place, Playback};
+use quorate_tests::host::has_netlink;
+use quorate_tests::live::skip_unless;
 use quorate_tests::warnings::Warnings;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -370,6 +372,7 @@ async fn status_of_a_new_relay_is_derived() {
 /// The proxy does not run before each connection has ended.
 #[tokio::test]
 async fn client_that_has_left_is_not_called_a_refused_user() {
+    skip_unless!(has_netlink());
     let warnings = Warnings::collect();
     let mut recorded = Recorded::start().await;
     let daemon = Place::Unix(recorded.directory.path().join("daemon"));

@@ -23,7 +23,8 @@ use crate::socket::WriteHalf;
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 /// # let address = fake.tcp_addr().ok_or("it listens")?.to_string();
-/// # let client = Client::builder().tcp(&address).token("secret").connect().await?;
+/// # let daemon = Client::builder().tcp(&address).trust_any_listener(true);
+/// # let client = daemon.token("secret").connect().await?;
 /// let mut events = client.events().sync().subscribe().await?;
 /// # let order = tokio::spawn(async move { client.be_primary("node1").await });
 /// while let Some(event) = events.next().await {

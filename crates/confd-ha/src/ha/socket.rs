@@ -278,6 +278,7 @@ mod tests {
     async fn open() -> (FakeConfd, Arc<Options>, HaSocket) {
         let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
         let builder = Client::builder().tcp(daemon.tcp_addr().unwrap().to_string());
+        let builder = builder.trust_any_listener(true);
         let options = builder.into_options().unwrap();
         let socket = HaSocket::open(&options).await.unwrap();
         (daemon, options, socket)

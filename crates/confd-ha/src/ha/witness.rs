@@ -161,6 +161,7 @@ mod tests {
     async fn connection_outlasts_the_ha_socket_and_is_probed_only_after_a_reset() {
         let daemon = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
         let builder = Client::builder().tcp(daemon.tcp_addr().unwrap().to_string());
+        let builder = builder.trust_any_listener(true);
         let options = builder.into_options().unwrap();
         for was_reset in [false, true] {
             let events = subscribe(Arc::clone(&options)).await.unwrap();

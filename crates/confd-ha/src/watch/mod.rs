@@ -41,7 +41,9 @@ pub use self::reason::UnknownReason;
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 /// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
-/// let client = Client::builder().tcp(address).token("secret").connect().await?;
+/// let daemon = Client::builder().tcp(address).token("secret");
+/// # let daemon = daemon.trust_any_listener(true);
+/// let client = daemon.connect().await?;
 /// let mut watch = client.watch().await?;
 ///
 /// client.be_primary("node1").await?;

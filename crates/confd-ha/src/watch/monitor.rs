@@ -49,6 +49,7 @@ use crate::Error;
 /// # let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 /// # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
 /// let confd = Client::builder().tcp(address).token("secret").reconnect(Reconnect::new());
+/// # let confd = confd.trust_any_listener(true);
 /// let client = confd.connect().await?;
 /// let mut role = Monitor::spawn(client.watch().await?);
 /// assert!(!is_primary(&role.now()));

@@ -13,7 +13,7 @@ use std::thread::JoinHandle;
 
 use quorate_tests::host::has_ipv6;
 use quorate_tests::live::skip_unless;
-use quorate_tests::loopback::own_address;
+use quorate_tests::loopback::{listener_options, own_address};
 use quorate_tests::process::{Running, json_lines, output_with_input};
 use serde_json::{Value, json};
 
@@ -46,7 +46,8 @@ impl Daemon {
 /// Returns a subcommand of `quorate confd` whose environment has only a token.
 fn confd(words: &str) -> Command {
     let mut command = quorate("confd");
-    command.args(words.split_whitespace()).env_clear().env("CONFD_HA_TOKEN", "t");
+    command.args(listener_options()).args(words.split_whitespace());
+    command.env_clear().env("CONFD_HA_TOKEN", "t");
     command
 }
 

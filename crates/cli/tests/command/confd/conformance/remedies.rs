@@ -9,6 +9,7 @@ use confd_ha::{
 };
 use quorate_codec::confd_ha::HaEventType;
 use quorate_fixtures::confd::Quirk;
+use quorate_tests::loopback::confd_at;
 use quorate_tests::runtime;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -19,7 +20,7 @@ use super::scratch::{Pair, Scratch, concurrently};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn builder(daemon: &Scratch) -> Builder {
-    Client::builder().tcp(daemon.ipc()).token("t").connect_timeout(PATIENCE).call_timeout(PATIENCE)
+    confd_at(daemon.ipc()).token("t").connect_timeout(PATIENCE).call_timeout(PATIENCE)
 }
 
 /// Runs a test with the clients of daemon 1, which is primary, and of daemon 2.
