@@ -1,6 +1,6 @@
 //! Scripts written against the previous release keep working.
 //!
-//! `options.txt` has all options of 0.2.0, and `session.txt` and `metrics.txt` are what its binary printed.
+//! `options.txt` has all options of 0.3.0, and `session.txt` and `metrics.txt` are what its binary printed.
 //! At a release, take them from the new binary, with any new commands.
 
 use std::collections::BTreeSet;
@@ -44,9 +44,6 @@ const EDITS: [(&str, &str, &str); 10] = [
     ("ignored.conf", "totem {", "totem {\nrrp_mode: none\ntransport: udpu"),
     ("device.conf", "quorum {", "quorum {\ndevice {\nmodel: net\nvotes: 1\ntimeout: 5000\n}"),
 ];
-
-/// The commands whose upgrade step is to add `--yes`.
-const NOW_ASKING: [&str; 3] = ["qdevice register ", "qdevice update ", "qdevice unregister "];
 
 #[test]
 fn released_options_still_parse() {
@@ -144,7 +141,6 @@ fn replay(part: usize) {
             .replace("SERVICE", &service)
             .replace("SOCKET", socket.to_str().unwrap());
         let mut command = quorate(&words);
-        command.args(NOW_ASKING.iter().any(|start| words.starts_with(start)).then_some("--yes"));
         command.arg("--json").env_clear().env("CONFD_HA_TOKEN", "t");
         let Some(status) = end.strip_prefix("exit ") else {
             let mut running = Running::start(&mut command);
