@@ -9,7 +9,7 @@ use crate::util::consent::{Consent, Judgement, Permit};
 use crate::util::failure::Failure;
 
 /// Cluster software, its groups, and what another member does to it. A final `*` matches anything.
-const OWNERS: [(&str, &[&str], &str); 4] = [
+const OWNERS: [(&str, &[&str], &str); 5] = [
     (
         "Proxmox VE",
         &["pve_*"],
@@ -21,6 +21,12 @@ const OWNERS: [(&str, &[&str], &str); 4] = [
         &["attrd", "cib", "crmd", "pacemakerd", "pacemaker-*", "stonith-ng"],
         "it can take another member for its own daemon, and its exit for a failure, which can get this \
          node fenced",
+    ),
+    (
+        "quorate's resource agent",
+        &["quorate-*"],
+        "the agent can take another member for a node that does not report, and then promotes no node \
+         until that member leaves",
     ),
     (
         "dlm",
@@ -40,8 +46,9 @@ pub(super) struct Join {
     /// The group to join. Joining a group of cluster software can stop the cluster.
     ///
     /// Another member of Proxmox's pve_* can block writes to /etc/pve on all nodes. In dlm:* or a group of
-    /// Pacemaker, it can block locking or get this node fenced. For such groups this command asks for
-    /// confirmation. `cpg members` does not join.
+    /// Pacemaker, it can block locking or get this node fenced. In quorate-*, the groups of the resource
+    /// agent, it can prevent every promotion. For such groups this command asks for confirmation.
+    /// `cpg members` does not join.
     #[arg(value_parser = group_name())]
     group: GroupName,
     #[command(flatten)]
