@@ -130,6 +130,16 @@ pub(crate) struct Daemon {
 }
 
 impl Daemon {
+    /// Says what `command` evicts. Call this before opening the HA socket.
+    pub(crate) fn announce_eviction(&self, command: &str) {
+        if self.fake.is_none() {
+            log::warn(format_args!(
+                "note: {command} takes the daemon's HA socket from any controller that has it, such as \
+                 the resource agent, and replaces the daemon's token; watch does neither"
+            ));
+        }
+    }
+
     /// Connects. With `reconnect`, it waits for the daemon to start, and the result of `connect`
     /// survives restarts of the daemon.
     pub(crate) async fn connect<T>(

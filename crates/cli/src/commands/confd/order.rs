@@ -55,10 +55,8 @@ pub(crate) enum Order {
 /// Sends one order.
 pub(crate) async fn run(daemon: Daemon, order: &Order, json: bool) -> Result<(), Failure> {
     let with_order = |error| Failure::from(error).with("order", order.name());
+    daemon.announce_eviction(order.name());
     let client = negotiate(&daemon.builder, Builder::connect).await.map_err(with_order)?;
-    if matches!(order, Order::Status) && daemon.fake.is_none() {
-        warn_of_eviction(order.name());
-    }
     let status = order.send(&client).await.map_err(with_order)?;
     match status {
         _ if json => print(order.success_json(status.as_ref())),
@@ -198,10 +196,8 @@ pub(crate) async fn check_role(
     json: bool,
 ) -> Result<(), Failure> {
     let with_order = |error| Failure::from(error).with("order", CHECK_ROLE);
+    daemon.announce_eviction(CHECK_ROLE);
     let client = negotiate(&daemon.builder, Builder::connect).await.map_err(with_order)?;
-    if daemon.fake.is_none() {
-        warn_of_eviction(CHECK_ROLE);
-    }
     let state = client.status().await.map_err(with_order)?.state;
     let ok = args.roles.iter().any(|role| role.state() == state);
     if json {
@@ -237,14 +233,6 @@ pub(crate) async fn set_read_only(
     let result = negotiate(&daemon.builder, set).await;
     result.map_err(|error| Failure::from(error).with("order", "read-only"))?;
     if json { print(json!({ "order": "read-only", "ok": true })) } else { Ok(()) }
-}
-
-/// Warns that a command evicts the controller, although it only reads and so looks harmless.
-fn warn_of_eviction(command: &str) {
-    log::warn(format_args!(
-        "note: {command} takes the daemon's HA socket from the controller that has it, and \
-         replaces the daemon's token; watch does neither"
-    ));
 }
 
 /// Formats a node for JSON output. Its id can be passed to an order unchanged.

@@ -49,6 +49,7 @@ pub(crate) async fn run(daemon: Daemon, args: &Args, skipped: usize) -> Result<(
         true => Box::new(Cursor::new(read_checked(skipped)?)),
         false => Box::new(stdin()),
     };
+    daemon.announce_eviction("run");
     let connected = daemon.connect(args.reconnect, Builder::connect).await;
     let client = connected.map_err(|error| Failure::from(error).with("order", "connect"))?;
     let mut all_obeyed = true;

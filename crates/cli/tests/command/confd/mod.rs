@@ -205,6 +205,7 @@ fn run_with_reconnect_survives_a_restart() {
     let address = Daemon::start().address;
     let mut command = confd(&format!("run --reconnect - --addr {address}"));
     let mut run = Running::start_with_stderr(command.stdin(Stdio::piped()));
+    assert!(run.stderr_line().unwrap().contains("run takes the daemon's HA socket"));
     let warning = run.stderr_line().expect("the command reports that it waits");
     assert!(warning.ends_with("; waiting for it"), "{warning}");
     let mut order = |words: &str| -> Value {

@@ -26,6 +26,7 @@ pub(crate) async fn run(daemon: Daemon, args: &Args, json: bool) -> Result<(), F
     if daemon.fake.is_some() {
         return Err(Failure::usage("conformance needs two daemons and cannot use --embedded"));
     }
+    daemon.announce_eviction("conformance");
     let builders = args.builders(daemon.builder);
     #[cfg(feature = "fake")]
     if let Some(file) = &args.record {

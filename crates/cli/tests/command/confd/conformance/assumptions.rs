@@ -350,6 +350,7 @@ fn interrupted_checks_reset_the_daemons() {
             command.args([format!("--{name}"), pair.script(name)]);
         }
         let mut running = Running::start_with_stderr(&mut command);
+        assert!(running.stderr_line().unwrap().contains("takes the daemon's HA socket"));
         for _ in 0..commands {
             assert_eq!(running.stderr_line().as_deref(), Some("private"));
         }

@@ -293,6 +293,7 @@ fn run_needs_consent_and_two_daemons_without_a_role() {
 fn an_interrupted_run_resumes_and_resets_the_daemons() {
     let pair = Pair::new(None, LONG_TICK);
     let mut running = Running::start_with_stderr(&mut pair.command("--only silent-primary"));
+    assert!(running.stderr_line().unwrap().contains("conformance takes the daemon's HA socket"));
     assert_eq!(running.stderr_line().as_deref(), Some("private"), "the output of --pause");
     running.terminate();
     assert_eq!(running.wait(), Some(1));
