@@ -9,6 +9,7 @@ use quorate_fixtures::live::{Config, QbIpcType, Signal, available, wait_until};
 use quorate_tests::fake::{self, Fake};
 use quorate_tests::live::{Node, skip_unless};
 use quorate_tests::process::{Running, json_lines, stdout};
+use quorate_tests::root;
 use serde_json::{Value, json};
 use tempfile::tempdir;
 
@@ -141,6 +142,29 @@ fn hung_command_votes_no_and_is_killed() {
     }
 }
 
+/// The device has corosync-qdevice's name, which alone is no reason to ask.
+#[test]
+fn vote_lasts_through_a_restart_or_a_crash_of_the_unit() {
+    let unit =
+        fs::read_to_string(root().join("packaging/systemd/quorate-qdevice.service")).unwrap();
+    assert!(unit.contains("\nRestartKillSignal=SIGUSR2\n"));
+    let service = service("device-restarts");
+    let mut fake = quorate("fake corosync --device-votes 1 --device-timeout 10min --service");
+    let _fake = Running::serving(fake.arg(&service));
+    let counted_votes = || status(&service)["qdevice_counted_votes"].clone();
+    for (signal, exit, votes) in
+        [(Signal::USR2, Some(0), 1), (Signal::KILL, None, 1), (Signal::TERM, Some(0), 0)]
+    {
+        let mut device = quorate("qdevice run Qdevice --json --file / --service");
+        let mut device = Running::start(device.arg(&service));
+        wait_for_vote(&mut device, "yes");
+        wait_until("the vote counts", || counted_votes() == 1);
+        device.signal(signal);
+        assert_eq!(device.wait(), exit);
+        assert_eq!(counted_votes(), votes, "{signal:?}");
+    }
+}
+
 #[test]
 fn device_waits_for_corosync_to_start() {
     let service = service("device-waits");
@@ -158,7 +182,11 @@ fn device_waits_for_corosync_to_start() {
 #[test]
 #[ignore = "slow"]
 fn deferred_registration_outlasts_the_timeout_and_one_signal_but_not_two() {
-    for words in ["qdevice register Example --yes", "qdevice run Example --file /"] {
+    for (words, signal) in [
+        ("qdevice register Example --yes", Signal::TERM),
+        ("qdevice run Example --file /", Signal::TERM),
+        ("qdevice run Example --file /", Signal::USR2),
+    ] {
         for signals_twice in [false, true] {
             let config = engine::Config::new([1, 2, 3]).device(Device::new().votes(1));
             let fake = Fake::start(fake::builder(config.token_timeout(Duration::from_secs(600))));
@@ -169,7 +197,7 @@ fn deferred_registration_outlasts_the_timeout_and_one_signal_but_not_two() {
             wait_until("the command connects", || fake.clients() > 0);
             // Lets the timeout pass.
             std::thread::sleep(Duration::from_secs(2));
-            command.terminate();
+            command.signal(signal);
             let mut lines = std::iter::from_fn(|| command.stderr_line());
             let notice = lines.find(|line| !line.contains("each membership change")).unwrap();
             assert!(notice.ends_with("a second signal ends the wait"), "{notice}");

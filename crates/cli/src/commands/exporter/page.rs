@@ -12,7 +12,8 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use votequorum::{NodeId, NodeInfoFlags, NodeState};
 
-use super::reading::{Pauses, Programs, Reading, Ring, Silence};
+use super::reading::{Pauses, Reading, Ring, Silence};
+use crate::model::state::clients::Programs;
 use crate::model::state::{
     Config, Device, Links, LocalFault, Node, Presence, Quorum, Totem, counted_device_votes, rejoins,
 };

@@ -1,19 +1,20 @@
 //! What one scrape reads from corosync, and the clients that read it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use corosync_cfg::Interface;
-use corosync_cmap::{Stats, Value};
+use corosync_cmap::Stats;
 use qbipc::engine::{Builder, Client, Error, ErrorKind};
 use quorate_codec::qb::service::Service;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep, timeout_at};
 use votequorum::Reconnect;
 
-use crate::model::state::{Config, Links, Pause, Quorum, Totem, clients, pipelined, text_of};
+use crate::model::state::clients::Programs;
+use crate::model::state::{Config, Links, Pause, Quorum, Totem};
 use crate::util::bytes::printable;
 use crate::util::cluster::Cluster;
 use crate::util::{explain, log};
@@ -263,68 +264,6 @@ impl Ring {
         };
         Some(Self { number: number.into(), address: address.into(), reaches_members })
     }
-}
-
-/// The programs that are connected to corosync, by service and name.
-#[derive(Debug)]
-pub(super) struct Programs(pub(super) BTreeMap<(String, String), Connections>);
-
-/// The connections of a program to a service.
-#[derive(Debug, Default)]
-pub(super) struct Connections {
-    pub(super) count: u64,
-    /// How many events wait in corosync until the program reads them.
-    pub(super) queued: u64,
-}
-
-/// Services by the number they have in the statistics.
-const SERVICES: [&str; 8] = ["cmap", "cfg", "cpg", "quorum", "pload", "votequorum", "mon", "wd"];
-
-impl Programs {
-    /// Returns `None` if listing them could crash corosync.
-    async fn read(cmap: &corosync_cmap::Client, stats: &Stats) -> Result<Option<Self>, Error> {
-        if !clients::can_list(cmap).await? {
-            return Ok(None);
-        }
-        let keys = stats.keys(clients::PREFIX).await?.collect().await?;
-        let connections = keys
-            .iter()
-            .filter_map(|key| key.as_str().strip_suffix(".queued"))
-            .map(str::to_owned)
-            .collect();
-        let connections = pipelined(connections, |key| connection(key, stats)).await?;
-        let mut programs: BTreeMap<_, Connections> = BTreeMap::new();
-        for (program, queued) in connections.into_iter().flatten() {
-            let connections = programs.entry(program).or_default();
-            connections.count += 1;
-            connections.queued += queued;
-        }
-        Ok(Some(Self(programs)))
-    }
-}
-
-/// A connection's service and program, and how many events wait for it; `None` if it is closed by now.
-async fn connection(key: String, stats: &Stats) -> Result<Option<((String, String), u64)>, Error> {
-    let read = async {
-        let name = format!("{key}.procname");
-        let queued = format!("{key}.queued");
-        tokio::try_join!(stats.get::<Value>(name), stats.get(queued))
-    };
-    match read.await {
-        // The kernel truncates names at 15 bytes, even inside a character.
-        Ok((program, queued)) => {
-            Ok(Some(((service(&key), text_of(&program).unwrap_or_default()), queued)))
-        }
-        Err(error) if error.status().is_some() => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// The name of the service in `stats.ipcs.service5.4711.0x55c92b78bb50`.
-fn service(key: &str) -> String {
-    let number = key.trim_start_matches(clients::PREFIX).split('.').next().unwrap_or_default();
-    let name = number.parse().ok().and_then(|number: usize| SERVICES.get(number));
-    name.map_or_else(|| number.to_owned(), |name| (*name).to_owned())
 }
 
 /// Counts corosync's scheduling pauses across scrapes. It keeps only the last few, and forgets them when

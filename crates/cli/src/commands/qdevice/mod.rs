@@ -1,5 +1,6 @@
 //! `quorate qdevice`: runs a quorum device, or sends a single request as one.
 
+mod holder;
 mod risks;
 mod run;
 mod signals;
@@ -27,6 +28,9 @@ use crate::util::failure::Failure;
 use crate::util::node::NodeArg;
 use crate::util::output::{done, print};
 use crate::util::{explain, extra_info};
+
+/// The action of `poll` and `run`, for their question.
+const VOTE: &str = "vote in place of corosync-qdevice";
 
 /// Runs a quorum device, or makes a single call as one.
 #[derive(Debug, clap::Args)]
@@ -58,7 +62,7 @@ enum Command {
     },
     /// Unregisters a quorum device.
     ///
-    /// Asks for confirmation if the device is alive, or this node may need its vote.
+    /// Asks for confirmation if the device is alive, corosync-qdevice holds it, or this node may need its vote.
     Unregister {
         name: Name,
         #[command(flatten)]
@@ -75,12 +79,16 @@ enum Command {
     },
     /// Reports that a quorum device is alive, and casts its vote. The vote lapses after the
     /// device's timeout.
+    ///
+    /// Asks for confirmation if corosync-qdevice holds the device.
     Poll {
         name: Name,
         vote: YesNo,
         /// The ring it votes for, as 1.14. Defaults to the current one.
         #[arg(long, value_name = "NODE.SEQ")]
         ring: Option<RingId>,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Sets whether a quorum device's vote alone makes a partition quorate.
     ///
@@ -133,7 +141,7 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
             let request = Request::QdeviceUpdate(QdeviceUpdate { old_name, new_name });
             change(&cluster, request, consent, "rename the quorum device").await?;
         }
-        Command::Poll { name, vote, ring } => {
+        Command::Poll { name, vote, ring, consent } => {
             let name = name.checked()?;
             let ring_id = match ring {
                 Some(ring) => *ring,
@@ -143,8 +151,8 @@ pub(crate) async fn run(args: &Args, json: bool) -> Result<(), Failure> {
                 YesNo::Yes => Vote::Yes,
                 YesNo::No => Vote::No,
             };
-            harmless::poll(&connect_engine(&cluster).await?, QdevicePoll { name, vote, ring_id })
-                .await?;
+            let request = Request::QdevicePoll(QdevicePoll { name, vote, ring_id });
+            change(&cluster, request, consent, VOTE).await?;
         }
         Command::MasterWins { name, allow, consent } => {
             let allow = match allow {

@@ -9,18 +9,19 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use clap::ArgGroup;
+use futures::FutureExt;
 use serde_json::{Value, json};
 use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
+use tokio::sync::SetOnce;
 use tokio::time::sleep;
-use votequorum::{Client, CsError, QuorumDevice, Vote};
+use votequorum::{Client, CsError, Error, NodeInfo, QuorumDevice, Vote};
 
-use super::Name;
-use super::signals::until_second_signal;
+use super::signals::{Stop, stopped, until_second_signal};
+use super::{Name, VOTE, connect_engine, holder, risks};
 use crate::util::bytes::printable;
 use crate::util::cluster::Cluster;
-use crate::util::consent::harmless;
-use crate::util::ending::interrupted;
+use crate::util::consent::{Consent, Judgement, harmless};
 use crate::util::failure::{Exit, Failure};
 use crate::util::hook::{self, Problem};
 use crate::util::output::Timestamps;
@@ -47,6 +48,9 @@ and no `two_node`; `quorate reload` loads it";
 ///
 /// It votes on every membership change, and three times per quorum.device.timeout, but at least every
 /// 3.3 s. It follows a reloaded timeout, waits for corosync to start, and unregisters on exit.
+/// After SIGUSR2 it exits without unregistering, so that its vote lasts through a restart.
+///
+/// Asks for confirmation if corosync-qdevice holds the device, and never unregisters such a device.
 ///
 /// If corosync has deferred the registration because a node has just failed, exiting waits for it for up
 /// to 80 s. A second signal ends the command at once.
@@ -72,15 +76,18 @@ pub(super) struct Args {
     file: Option<PathBuf>,
     #[command(flatten)]
     timestamps: Timestamps,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 pub(super) async fn run(args: &Args, cluster: &Cluster, json: bool) -> Result<(), Failure> {
     log::detach();
-    let interrupted = interrupted()?;
+    let stopped = stopped()?;
     let is_interrupted = Cell::new(false);
     let mut shutdown = pin!(async {
-        interrupted.await;
+        let stop = stopped.await;
         is_interrupted.set(true);
+        stop
     });
     let mut last_problem = String::new();
     loop {
@@ -104,12 +111,21 @@ impl Args {
         &self,
         cluster: &Cluster,
         json: bool,
-        mut shutdown: Pin<&mut impl Future<Output = ()>>,
+        mut shutdown: Pin<&mut impl Future<Output = Stop>>,
     ) -> Result<(), Failure> {
         let name = self.name.as_str().ok_or_else(|| Failure::usage("NAME is not UTF-8"))?;
-        let (client, timeout) = tokio::select! {
-            found = connect(cluster) => found?,
-            () = shutdown.as_mut() => return Ok(()),
+        let prepare = async {
+            let connection = connect_engine(cluster).await?;
+            let local = Client::from(connection.clone()).local_info().await?;
+            let timeout = device_timeout(cluster, &local).await?;
+            let risks = risks::of_voting(cluster, &local, name.as_bytes()).await;
+            let permit =
+                self.consent.permit_in_background(Judgement::predicted(risks), VOTE).await?;
+            Ok::<_, Failure>((connection, timeout, permit))
+        };
+        let (connection, timeout, permit) = tokio::select! {
+            prepared = Box::pin(prepare) => prepared?,
+            _ = shutdown.as_mut() => return Ok(()),
         };
         let check = match &self.file {
             Some(path) => Check::File(path.clone()),
@@ -119,21 +135,45 @@ impl Args {
             },
         };
         let voter = Voter { check, last: Cell::new(None), timestamps: self.timestamps, json };
-        let voting = harmless::run_device(name, &client, shutdown, || voter.vote());
-        until_second_signal(async { Ok(voting.await?) }).await
+        let client = Client::from(connection.clone());
+        let unregister = SetOnce::new();
+        let voting = permit.run_device(name, &client, unregister.wait().map(drop), || voter.vote());
+        // corosync-qdevice exits if its device is unregistered, and may have started after this command.
+        let leave_registered = async {
+            if shutdown.await == Stop::ForGood && holder::is_running(cluster).await != Some(true) {
+                let _ = unregister.set(());
+                pending::<()>().await;
+            }
+        };
+        until_second_signal(async {
+            tokio::select! {
+                biased;
+                () = Box::pin(leave_registered) => {}
+                outcome = voting => return outcome.map_err(explain_other_device),
+            }
+            Ok(harmless::wait_for_replies(&connection).await?)
+        })
+        .await
     }
 }
 
-/// Connects to a corosync that is configured for a quorum device. Also returns the device's
-/// timeout.
-async fn connect(cluster: &Cluster) -> Result<(Client, Duration), Failure> {
-    let client = cluster.votequorum().connect().await?;
-    if client.local_info().await?.qdevice_votes == 0 {
+/// Reads the device's timeout. Fails unless the node that `local` describes is configured for a device.
+async fn device_timeout(cluster: &Cluster, local: &NodeInfo) -> Result<Duration, Failure> {
+    if local.qdevice_votes == 0 {
         return Err(Failure::new(Exit::Failed, CsError::Access, NOT_CONFIGURED));
     }
     let timeout = cluster.cmap().connect().await?.find("quorum.device.timeout").await?;
-    let timeout = timeout.map_or(QuorumDevice::DEFAULT_TIMEOUT, Duration::from_millis);
-    Ok((client, timeout))
+    Ok(timeout.map_or(QuorumDevice::DEFAULT_TIMEOUT, Duration::from_millis))
+}
+
+/// A device stays registered after a crash or SIGUSR2, and then keeps out a device of another name.
+fn explain_other_device(error: Error) -> Failure {
+    match error.status() {
+        Some(CsError::Exist) => Failure::from(error).advise(
+            "if no program uses that device, run `quorate qdevice unregister` on each node",
+        ),
+        _ => error.into(),
+    }
 }
 
 /// Votes by the result of a check, and logs each change of the vote. A check that the sandbox kills is

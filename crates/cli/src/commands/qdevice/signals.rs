@@ -1,8 +1,11 @@
-//! Signals while corosync may owe the reply to a registration. If the process exits before that reply,
-//! corosync uses freed memory.
+//! The signals that end a device.
+//!
+//! corosync may then owe the reply to a registration, and uses freed memory if the process exits first.
 
+use std::io;
 use std::time::Duration;
 
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 use votequorum::CsError;
 
@@ -15,6 +18,27 @@ const DEBOUNCE: Duration = Duration::from_millis(100);
 
 /// How long after a signal the command says why it is still running.
 const NOTICE_DELAY: Duration = Duration::from_secs(1);
+
+/// Why a running device is stopped.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum Stop {
+    ForGood,
+    /// Another process is about to continue its votes.
+    ForRestart,
+}
+
+/// Resolves on a terminating signal. SIGUSR2 is the `RestartKillSignal=` of quorate-qdevice.service.
+pub(super) fn stopped() -> io::Result<impl Future<Output = Stop>> {
+    let mut restart = signal(SignalKind::user_defined2())?;
+    let any = interrupted()?;
+    Ok(async move {
+        tokio::select! {
+            biased;
+            _ = restart.recv() => Stop::ForRestart,
+            () = any => Stop::ForGood,
+        }
+    })
+}
 
 /// Lets `work` finish after one terminating signal, and cancels it at the second.
 pub(super) async fn until_second_signal(

@@ -6,9 +6,9 @@ use corosync_cfg::Admin;
 use corosync_cmap::{Cleared, Stats};
 use corosync_cpg::{Events, Member};
 use qbipc::engine::{self, Error};
-use quorate_codec::votequorum::qdevice_poll::QdevicePoll;
+use quorate_codec::votequorum::getinfo::GetInfo;
 use quorate_codec::votequorum::{Request, Votequorum};
-use votequorum::{Client, ExtraInfo, QuorumDevice, Vote};
+use votequorum::ExtraInfo;
 
 pub(crate) async fn reopen_log_files(admin: &Admin) -> Result<(), Error> {
     admin.reopen_log_files().await
@@ -31,20 +31,7 @@ pub(crate) async fn set_extra_info(all: ExtraInfo<'_>, info: Bytes) -> Result<()
     all.set(info).await
 }
 
-/// Casts a device's own vote.
-pub(crate) async fn poll(
-    client: &engine::Client<Votequorum>,
-    poll: QdevicePoll,
-) -> Result<(), Error> {
-    client.send(Request::QdevicePoll(poll)).await
-}
-
-/// Runs a device, which casts its own votes.
-pub(crate) async fn run_device<F: Future<Output = Vote>>(
-    name: &str,
-    client: &Client,
-    shutdown: impl Future<Output = ()>,
-    vote: impl Fn() -> F,
-) -> Result<(), Error> {
-    QuorumDevice::new(name).run(client, shutdown, |_| vote()).await
+/// Waits until corosync has answered the earlier requests of `client`, even a deferred registration.
+pub(crate) async fn wait_for_replies(client: &engine::Client<Votequorum>) -> Result<(), Error> {
+    client.send_before_exit(Request::GetInfo(GetInfo { node: None })).await
 }

@@ -8,6 +8,7 @@ pub(crate) mod harmless;
 mod permit;
 
 use std::io::{IsTerminal, stderr, stdin};
+use std::iter;
 use std::time::Duration;
 
 use quorate_codec::qb::CsError;
@@ -17,7 +18,7 @@ use crate::util::cluster::Cluster;
 use crate::util::failure::{Exit, Failure};
 use crate::util::{input, log};
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Consent {
     /// Does not ask for confirmation. Unless standard input and standard error are terminals, the
     /// command fails where it would ask.
@@ -63,6 +64,17 @@ impl Consent {
         Ok(Permit(()))
     }
 
+    /// Like [`permit`](Self::permit), for a command that has to handle signals during the question.
+    pub(crate) async fn permit_in_background(
+        &self,
+        judgement: Judgement,
+        action: &'static str,
+    ) -> Result<Permit, Failure> {
+        let consent = self.clone();
+        let question = iter::once_with(move || consent.permit(judgement, action));
+        input::in_background(question).recv().await.unwrap_or_else(|| Err(cancelled()))
+    }
+
     /// Asks on standard error, and fails unless the next line from the terminal says yes.
     fn ask(&self, action: &str) -> Result<(), Failure> {
         if self.yes {
@@ -75,9 +87,13 @@ impl Consent {
         let answer = input::lines(1024).next().transpose()?.unwrap_or_default();
         match answer.to_ascii_lowercase().trim_ascii() {
             b"y" | b"yes" => Ok(()),
-            _ => Err(Failure::new(Exit::Failed, CsError::Interrupt, "cancelled")),
+            _ => Err(cancelled()),
         }
     }
+}
+
+fn cancelled() -> Failure {
+    Failure::new(Exit::Failed, CsError::Interrupt, "cancelled")
 }
 
 /// Prints each warning on standard error.

@@ -6,7 +6,7 @@ use corosync_cmap::{Key, Value, Watched};
 use corosync_cpg::{Events, Member};
 use qbipc::engine::{self, Error};
 use quorate_codec::votequorum::{Request, Votequorum};
-use votequorum::NodeId;
+use votequorum::{NodeId, QuorumDevice, Vote};
 
 /// Shows that a change is harmless, or has the operator's consent.
 ///
@@ -62,6 +62,16 @@ impl Permit {
             Request::QdeviceRegister(_) => client.send_before_exit(request).await,
             _ => client.send(request).await,
         }
+    }
+
+    pub(crate) async fn run_device<F: Future<Output = Vote>>(
+        &self,
+        name: &str,
+        client: &votequorum::Client,
+        shutdown: impl Future<Output = ()>,
+        vote: impl Fn() -> F,
+    ) -> Result<(), Error> {
+        QuorumDevice::new(name).run(client, shutdown, |_| vote()).await
     }
 
     pub(crate) async fn set(

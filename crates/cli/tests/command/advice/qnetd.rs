@@ -1,12 +1,14 @@
-//! What `votes` says beside a real corosync-qdevice and qnetd.
+//! What `votes` and `qdevice` say beside a real corosync-qdevice and qnetd.
 
 use quorate_fixtures::live::{Signal, wait_until};
 use quorate_tests::live::skip_unless;
+use quorate_tests::process::{Running, stderr};
 
 use super::rig::{Rig, device, has_daemons};
 use super::votes::{COUNTS_DEVICE, DOWN_OR_ELSEWHERE, PROCEDURE, assert_says};
 use crate::doctor::Report;
 use crate::remedies::shell;
+use crate::support::quorate;
 
 const BOTH: [usize; 2] = [1, 2];
 const EXITS: &str = "corosync-qdevice exits on every member";
@@ -147,4 +149,36 @@ fn votes_of_corosync_qdevice_are_reported_until_qnetd_grants_them() {
             assert!(warning.lines().all(|line| line.contains("(split brain)")), "{warning}");
         }
     }
+}
+
+/// corosync-qdevice has no qnetd at first, so its device is registered, but not alive.
+#[test]
+#[ignore = "slow"]
+fn device_of_corosync_qdevice_is_not_taken_unasked() {
+    skip_unless!(has_daemons());
+    let mut rig = Rig::new(2, &device("ffsplit", "votes: 1"));
+    rig.start(&[1]);
+    rig.start_devices(&[1]);
+    wait_until("the device is registered", || rig.status(1)["qdevice_name"] == "Qdevice");
+    let assert_asks = |rig: &Rig| {
+        for words in ["poll Qdevice yes", "unregister Qdevice", "run Qdevice --file /"] {
+            let output = shell(rig.node(1), &format!("timeout 60 quorate qdevice {words}"));
+            assert_eq!(output.status.code(), Some(2), "{words}: {output:?}");
+            assert_says(stderr(&output), &["corosync-qdevice", "use --yes"]);
+        }
+    };
+    assert_asks(&rig);
+    rig.wait_for_votes(&[1], 1, "no");
+    rig.start_qnetd();
+    rig.wait_for_votes(&[1], 2, "yes");
+    assert_asks(&rig);
+
+    assert_says(&rig.warnings(1, "qdevice poll Qdevice yes"), &["split brain"]);
+    let mut run = quorate("qdevice run Qdevice --yes --file /");
+    let mut run = rig.node(1).namespace().run(|| Running::start(&mut run));
+    run.skip_to("votes yes (/ exists)");
+    run.terminate();
+    assert_eq!(run.wait(), Some(0));
+    assert_eq!(rig.status(1)["qdevice_name"], "Qdevice");
+    assert_eq!(rig.count_running_devices(), 1);
 }
