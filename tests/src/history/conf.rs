@@ -305,6 +305,8 @@ impl Files {
 fn render(conf: &Conf, token: Duration, directory: &Path, key: &Path) -> String {
     let directory = directory.display();
     let key = key.display();
+    // A fake reports a zero token timeout as 600 ms, which the pings must not outlast.
+    let ping_timeout = if token.is_zero() { 600 } else { token.as_millis() };
     let token = if token.is_zero() { 3000 } else { token.as_millis() };
     let version = match conf.version {
         0 => String::new(),
@@ -325,7 +327,7 @@ fn render(conf: &Conf, token: Duration, directory: &Path, key: &Path) -> String 
   interface {{
     linknumber: 0
     knet_ping_interval: 100
-    knet_ping_timeout: {token}
+    knet_ping_timeout: {ping_timeout}
     knet_pong_count: 1
   }}
 }}

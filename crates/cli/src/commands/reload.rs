@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::model::conf::{Checked, File, Takes};
 use crate::model::consequences::{Change, Consequences, Edit, Refusal, Report, Verdict, predict};
-use crate::model::state::{Config, Map, Observed, Running, Split};
+use crate::model::state::{Map, Observed, Running, SlowPings, Split};
 use crate::util::cluster::{Cluster, Target};
 use crate::util::consent::{Consent, Judgement, unpredictable, warn};
 use crate::util::failure::{Exit, Failure};
@@ -73,11 +73,18 @@ async fn reload(cluster: &Cluster, consent: &Consent) -> Result<(), Failure> {
         (Some(_), Some(reason)) => Failure::from(error).advise(reason),
         _ => error.into(),
     })?;
-    match Config::fetch(cluster).await.map(|config| config.reload_error) {
-        Ok(None) => {}
-        Ok(Some(message)) => {
-            let text = format!("corosync could not apply corosync.conf: {message}; see its log");
-            return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
+    // Listing all of cmap could crash corosync if other nodes reload now too.
+    match Map::fetch_below(cluster, &SlowPings::KEYS).await {
+        Ok((map, config)) => {
+            if let Some(message) = &config.reload_error {
+                let text =
+                    format!("corosync could not apply corosync.conf: {message}; see its log");
+                return Err(Failure::new(Exit::Failed, CsError::FailedOperation, text));
+            }
+            let slow = SlowPings::in_use(&map, &config).filter(|slow| !slow.are_configured(&map));
+            if let Some(slow) = slow {
+                warn(&[format!("a second reload is needed: {slow}")]);
+            }
         }
         Err(error) => log::warn(format_args!(
             "corosync accepted the file, but whether it could apply it is unknown: {}",

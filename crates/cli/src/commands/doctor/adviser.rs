@@ -166,10 +166,11 @@ impl Adviser<'_> {
         let raise = if must_raise { "raise `config_version`, " } else { "" };
         let key = if has_new_key { " and the key" } else { "" };
         // The file does not have these edits yet, so no prediction includes their warnings.
-        let is_relink = matches!(edit, Edit::RemoveLinks(_) | Edit::RemoveNodes(_));
+        let is_unpredicted =
+            matches!(edit, Edit::RemoveLinks(_) | Edit::RemoveNodes(_) | Edit::RemovePingTimers);
         let leaves_node_behind =
             must_raise && self.running.config.nodes.iter().any(|node| !node.is_member());
-        let yes = match is_relink || leaves_node_behind {
+        let yes = match is_unpredicted || leaves_node_behind {
             true => " --yes",
             false => self.consent_option(Change::Reload(self.file, edit)),
         };

@@ -18,6 +18,7 @@ mod history;
 mod host;
 pub(crate) mod nagios;
 mod nodes;
+mod pings;
 mod remedy;
 mod services;
 mod terminal;
@@ -296,6 +297,12 @@ async fn configured(
             Ok(links) => findings.extend(nodes::links(config, links, is_here)),
             Err(error) => findings.push(not_checked(Check::Links, error)),
         }
+    }
+    if let Some(pings) = pings::check(adviser) {
+        if pings.is_problem() {
+            findings.retain(|found| (found.check, found.verdict) != (Check::Links, Verdict::Ok));
+        }
+        findings.push(pings);
     }
     // corosync accepts no messages while the quorum is undecided.
     if undecided.is_none() {

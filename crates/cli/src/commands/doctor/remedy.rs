@@ -96,6 +96,7 @@ impl Action {
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Reload(Edit::RaiseToken) => "raise_token",
+            Self::Reload(Edit::RemovePingTimers) => "remove_ping_timers",
             Self::Reload(Edit::RemoveExpectedVotes) => "remove_expected_votes",
             Self::Reload(Edit::TwoNode(true)) => "set_two_node",
             Self::Reload(Edit::TwoNode(false)) => "remove_two_node",

@@ -214,8 +214,8 @@ impl Checked {
                  and try them on a test cluster"
             )
         });
-        let doubts = [timers::doubt(conf, running), unjudged];
-        doubts.into_iter().flatten().chain(links::doubts(conf, running)).collect()
+        let doubts = timers::doubts(conf, running).into_iter().chain(unjudged);
+        doubts.chain(links::doubts(conf, running)).collect()
     }
 
     /// What cannot be told of this file's effect, whatever the state of the quorum is.

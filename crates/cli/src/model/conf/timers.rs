@@ -4,7 +4,7 @@
 
 use quorate_codec::cmap::conf::{Conf, token_timeout};
 
-use crate::model::state::{Config, Running};
+use crate::model::state::{Config, Running, SlowPings};
 
 /// A timeout must change by less than this factor.
 ///
@@ -35,42 +35,57 @@ struct Timers<'a> {
     settings: Settings<'a>,
     running: Running<'a>,
     token: Change,
+    /// The numbers of knet's links.
+    links: Vec<u8>,
 }
 
 /// Says what to check, unless the timers stay as they are or change within the tested range.
-pub(super) fn doubt(conf: &Conf, running: Running<'_>) -> Option<String> {
+pub(super) fn doubts(conf: &Conf, running: Running<'_>) -> Vec<String> {
     let links = conf.nodes().first().map(|node| node.links()).unwrap_or_default();
-    judge(&|key| conf.number(key), conf.token_timeout(default_token(running)), links, running)
+    let settings = |key: &str| conf.number(key);
+    let timers = Timers::new(&settings, conf.token_timeout(default_token(running)), links, running);
+    let second_reload = timers.slow_pings().map(|slow| {
+        format!(
+            "whether one reload is enough: before corosync 3.2, a second one is needed. Until then, {slow}"
+        )
+    });
+    timers.doubt().into_iter().chain(second_reload).collect()
 }
 
-/// Like [`doubt`], for `settings` that are written to cmap.
+/// Like [`doubts`], for `settings` that are written to cmap.
 pub(crate) fn doubt_about_cmap(settings: Settings<'_>, running: Running<'_>) -> Option<String> {
     let nodes = &running.config.nodes;
     let on_link_0 = nodes.iter().filter(|node| node.addresses.contains_key(&0)).count();
     let token = token_timeout(settings, on_link_0, default_token(running));
     let links = nodes.iter().take(1).flat_map(|node| node.addresses.keys().copied());
-    judge(settings, token, links.collect(), running)
+    let timers = Timers::new(settings, token, links.collect(), running);
+    let doubt = timers.doubt()?;
+    Some(match timers.slow_pings() {
+        Some(slow) => format!(
+            "{doubt}. Only a reload adapts the pings to the token timeout. Until then, {slow}"
+        ),
+        None => doubt,
+    })
 }
 
 fn default_token(running: Running<'_>) -> u32 {
     if running.is_recent() { 3000 } else { 1000 }
 }
 
-fn judge(
-    settings: Settings<'_>,
-    token: u32,
-    links: Vec<u8>,
-    running: Running<'_>,
-) -> Option<String> {
-    let new = token.into();
-    let token = Change { old: running.map.get(Config::TOKEN).unwrap_or(new), new };
-    let timers = Timers { settings, running, token };
-    let mut links = links.into_iter().filter(|_| running.transport() == "knet");
-    let reason = timers.check_ring().and_then(|()| links.try_for_each(|n| timers.check_link(n)));
-    Some(format!("whether the ring holds: {}", reason.err()?))
-}
+impl<'a> Timers<'a> {
+    fn new(settings: Settings<'a>, token: u32, mut links: Vec<u8>, running: Running<'a>) -> Self {
+        let new = token.into();
+        let token = Change { old: running.map.get(Config::TOKEN).unwrap_or(new), new };
+        links.retain(|_| running.transport() == "knet");
+        Self { settings, running, token, links }
+    }
 
-impl Timers<'_> {
+    fn doubt(&self) -> Option<String> {
+        let check_links = || self.links.iter().try_for_each(|link| self.check_link(*link));
+        let reason = self.check_ring().and_then(|()| check_links()).err()?;
+        Some(format!("whether the ring holds: {reason}"))
+    }
+
     fn check_ring(&self) -> Result<(), String> {
         let token = self.token.new;
         let least_consensus = token + token / 5;
@@ -92,7 +107,7 @@ impl Timers<'_> {
 
     fn check_link(&self, link: u8) -> Result<(), String> {
         let name = |name| format!("interface.{link}.knet_{name}");
-        let pongs = self.given(&name("pong_count")).unwrap_or(2);
+        let pongs = self.pongs(link);
         let derive = |token: u64| {
             let interval = self.change(&name("ping_interval"), token / pongs / 2);
             (interval, self.change(&name("ping_timeout"), token / pongs))
@@ -121,6 +136,21 @@ impl Timers<'_> {
         check((interval, timeout))
             .and_then(|()| check(derive(self.token.old)))
             .map_err(|reason| format!("on link {link}, {reason}"))
+    }
+
+    /// The ping timeouts that corosync derives from the old token timeout, if they outlast the new one.
+    fn slow_pings(&self) -> Option<SlowPings> {
+        let is_derived =
+            |link: &&u8| self.given(&format!("interface.{link}.knet_ping_timeout")).is_none();
+        let derived = self.links.iter().filter(is_derived);
+        SlowPings::among(
+            derived.map(|link| (*link, self.token.old / self.pongs(*link))),
+            self.token.new,
+        )
+    }
+
+    fn pongs(&self, link: u8) -> u64 {
+        self.given(&format!("interface.{link}.knet_pong_count")).unwrap_or(2)
     }
 
     /// `derived` is the timer's value unless the file sets it.

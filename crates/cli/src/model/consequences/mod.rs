@@ -51,6 +51,7 @@ pub(crate) enum Change<'a> {
 pub(crate) enum Edit {
     None,
     RaiseToken,
+    RemovePingTimers,
     RemoveExpectedVotes,
     TwoNode(bool),
     RemoveLinks(BTreeSet<u8>),
@@ -264,7 +265,7 @@ impl Consequences {
             Edit::RemoveExpectedVotes => rules.expected = None,
             Edit::TwoNode(is_on) => rules.two_node = *is_on,
             Edit::RemoveNodes(nodes) => rules.votes.retain(|node, _| !nodes.contains(node)),
-            Edit::None | Edit::RaiseToken | Edit::RemoveLinks(_) => {}
+            Edit::None | Edit::RaiseToken | Edit::RemovePingTimers | Edit::RemoveLinks(_) => {}
         }
         self.outdated = outdated(running, conf);
         self.added =

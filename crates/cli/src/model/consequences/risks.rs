@@ -98,9 +98,10 @@ fn can_disturb(running: Running<'_>, change: Change<'_>) -> bool {
             let has_more = |member: &NodeInfo| member.node_id == node && member.votes > votes;
             !is_quorate || quorum.members().any(has_more)
         }
-        Change::Reload(file, Edit::None | Edit::RaiseToken | Edit::RemoveLinks(_)) => {
-            reload_can_disturb(running, quorum, file)
-        }
+        Change::Reload(
+            file,
+            Edit::None | Edit::RaiseToken | Edit::RemovePingTimers | Edit::RemoveLinks(_),
+        ) => reload_can_disturb(running, quorum, file),
         _ => true,
     }
 }

@@ -15,10 +15,21 @@ pub(crate) struct Map(BTreeMap<String, Value>);
 impl Map {
     /// Connects, and reads every key and the configuration.
     pub(crate) async fn fetch(cluster: &Cluster) -> Result<(Self, Config), Error> {
+        Self::fetch_below(cluster, &[""]).await
+    }
+
+    /// Like [`fetch`](Self::fetch), for the keys that begin with one of `prefixes`.
+    pub(crate) async fn fetch_below(
+        cluster: &Cluster,
+        prefixes: &[&str],
+    ) -> Result<(Self, Config), Error> {
         let fetch = || async {
             let client = cluster.cmap().connect().await?;
-            let map = Self::new(client.entries("").await?);
-            Ok((map, Config::read(&client).await?))
+            let mut entries = Vec::new();
+            for prefix in prefixes {
+                entries.extend(client.entries(*prefix).await?);
+            }
+            Ok((Self::new(entries), Config::read(&client).await?))
         };
         on_new_connection(Duration::from_secs(1), fetch).await
     }

@@ -183,6 +183,53 @@ fn timers_that_an_edit_leaves_alone_count_too() {
 }
 
 #[test]
+fn ping_timeout_that_outlasts_the_token_is_reported_with_its_cure() {
+    const SLOW: &str =
+        "(10000 ms on link 0, 10000 ms on link 1) outlasts the token timeout (4000 ms)";
+    skip_unless!(has_corosync());
+    let mut pair = lone_node(&format!("{STOCK}; {SECOND_LINK}; totem.token=20000"));
+    let follow_doctor = |pair: &Pair, report: &Report| {
+        let output = pair.run(1, &report.command("links", "quorate reload"));
+        assert!(!stderr(&output).contains("a second"), "{output:?}");
+        assert!(!pair.doctor(1).says("links", "outlasts"));
+    };
+    assert!(!pair.doctor(1).says("links", "outlasts"));
+    assert_asks(&pair, "quorate cmap set totem.token 4000", SLOW);
+
+    pair.edit(1, "totem.token=4000");
+    assert_verdict(&pair.dry_run(1), "unknown", "a second one is needed");
+    assert_asks(&pair, "quorate reload", SLOW);
+    let reload = pair.run(1, "quorate reload --yes --timeout 1min");
+    let timeout = "quorate cmap get -q runtime.config.totem.interface.0.knet_ping_timeout";
+    // corosync 3.2 needs no second reload.
+    let is_stale = stdout(&pair.run(1, timeout)).trim() == "10000";
+    assert_eq!(stderr(&reload).contains("a second reload is needed"), is_stale, "{reload:?}");
+    let report = pair.doctor(1);
+    assert_eq!(report.has_problem("links", SLOW), is_stale, "{report:?}");
+    if is_stale {
+        follow_doctor(&pair, &report);
+    }
+
+    pair.edit(1, "totem.interface.1.knet_ping_timeout=4001");
+    let reload = pair.run(1, "quorate reload --yes --timeout 1min");
+    assert!(!stderr(&reload).contains("a second"), "{reload:?}");
+    let report = pair.doctor(1);
+    assert!(report.has_problem("links", "remove `knet_ping_timeout`"), "{report:?}");
+    pair.edit(1, "totem.interface.1.knet_ping_timeout=");
+    follow_doctor(&pair, &report);
+}
+
+#[test]
+fn slow_pings_on_the_only_link_are_a_note() {
+    skip_unless!(has_corosync());
+    let report = lone_node("totem.interface.0.knet_ping_timeout=801").doctor(1);
+    assert!(
+        report.says("links", "outlasts") && !report.problems().contains(&"links"),
+        "{report:?}"
+    );
+}
+
+#[test]
 fn few_other_edits_are_safe() {
     skip_unless!(has_corosync());
     let with_link = |edits| format!("{SECOND_LINK}; totem.interface.1.{edits}");

@@ -515,7 +515,9 @@ impl Operator {
             Edit::RemoveNodes(nodes) => {
                 conf.nodes.retain(|node, _| !nodes.contains(&(*node).into()));
             }
-            Edit::RaiseToken | Edit::RemoveLinks(_) => unreachable!("histories lack {edit:?}"),
+            Edit::RaiseToken | Edit::RemovePingTimers | Edit::RemoveLinks(_) => {
+                unreachable!("histories lack {edit:?}")
+            }
         }
         conf
     }
