@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use confd_ha::{HaEvent, HaState, Monitor, Reconnect, Wait, Watch, WatchState};
+use futures::StreamExt;
 use quorate_fixtures::confd::FakeConfd;
 use quorate_tests::runtime::{Background, current_thread};
 use quorate_tests::warnings::Warnings;
@@ -46,6 +47,20 @@ fn role_is_known_again_after_a_join_and_after_a_restart() {
         client.be_primary("node1").await.unwrap();
         wait_for(&monitor, Some(HaState::Primary)).await;
     });
+}
+
+#[tokio::test(start_paused = true)]
+async fn stream_yields_each_change_and_ends_after_its_error() {
+    let daemon = Daemon::on_stopped_clock(FakeConfd::builder()).await;
+    let client = daemon.client().await;
+    let mut monitor = Monitor::spawn(client.watch().await.unwrap());
+    timeout(LONG, monitor.next()).await.expect_err("the current state is no change");
+    client.be_primary("n1").await.unwrap();
+    let state = monitor.next().await.unwrap().unwrap();
+    assert_eq!(state.known().unwrap().role, HaState::Primary);
+    daemon.fake.stop().await;
+    let rest: Vec<_> = timeout(LONG, monitor.collect()).await.unwrap();
+    assert!(matches!(rest[..], [Ok(WatchState::Unknown), Err(_)]), "{rest:?}");
 }
 
 #[tokio::test(start_paused = true)]

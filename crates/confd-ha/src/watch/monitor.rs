@@ -24,6 +24,9 @@ use crate::Error;
 /// The task, the watch and its [`Client`](crate::Client) live until the last clone is dropped. Each
 /// clone waits independently, starting from the last state seen before cloning.
 ///
+/// As a [`Stream`] it yields the states of [`changed`](Self::changed), and ends after its error. It does
+/// not start with the current state, so call [`now`](Self::now) first.
+///
 /// # Cost
 ///
 /// [`now`](Self::now) reads the event socket under a lock that all clones share.
@@ -194,6 +197,14 @@ impl Monitor {
             end.cloned().map_or(Ok(()), Err)?;
             polled.await;
         }
+    }
+}
+
+impl Stream for Monitor {
+    type Item = Result<WatchState, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().inner.poll_next(cx)
     }
 }
 
