@@ -115,8 +115,8 @@ impl Error {
     ///
     /// This tells a daemon that has stopped from one that hangs, is starting or is out of reach, and so
     /// may accept writes. A wrong address, a deleted socket file and a firewall that rejects connections
-    /// look the same. To rule them out, also wait until an earlier connection is
-    /// [lost](crate::Client::lost).
+    /// look the same, and a firewall also ends earlier connections. For stronger evidence, use
+    /// [`UnknownReason::NotListening`](crate::UnknownReason::NotListening).
     ///
     /// # Examples
     ///

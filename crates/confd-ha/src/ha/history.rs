@@ -13,8 +13,8 @@ use quorate_codec::confd_ha::{
 };
 
 use super::roles::{Joined, Roles, sets_role};
-use crate::UnknownReason;
 use crate::stamp::Stamp;
+use crate::{Error, UnknownReason};
 
 /// How many effects are kept. No event is in flight for that many commands.
 const CAPACITY: usize = 256;
@@ -25,6 +25,8 @@ pub(crate) struct History {
     roles: Roles,
     /// Why there is no HA socket.
     outage: Option<UnknownReason>,
+    /// Whether the peer has closed or reset the newest HA socket.
+    was_closed_by_peer: bool,
     /// Whether the command in flight has timed out. A join never counts, since its copy can be long.
     is_overdue: bool,
     last_join: Option<BeSecondary>,
@@ -122,6 +124,14 @@ impl History {
     /// Why there is no HA socket. This does not wait until the cause of a close is known.
     pub(crate) fn outage(&self) -> Option<UnknownReason> {
         self.outage
+    }
+
+    /// Whether `error`, a failure to connect, shows that the daemon has stopped.
+    ///
+    /// Nothing may listen, and the peer must have ended the HA socket. A refused connection alone can mean a
+    /// wrong address. After a socket that has timed out, it can mean a firewall in front of a running daemon.
+    pub(crate) fn shows_stop(&self, error: &Error) -> bool {
+        error.is_not_listening() && self.was_closed_by_peer
     }
 
     pub(crate) fn is_overdue(&self) -> bool {
@@ -342,6 +352,11 @@ impl History {
         self.is_overdue = false;
     }
 
+    pub(super) fn closed_by_peer(&mut self) {
+        self.socket_ended();
+        self.was_closed_by_peer = true;
+    }
+
     /// Records why there is still no HA socket, and returns whether that has changed.
     pub(super) fn explain_outage(&mut self, reason: UnknownReason) -> bool {
         self.outage.replace(reason) != Some(reason)
@@ -354,6 +369,7 @@ impl History {
     /// Another controller may have set the role since the previous socket ended.
     pub(super) fn socket_opened(&mut self) {
         self.outage = None;
+        self.was_closed_by_peer = false;
         self.idle = None;
         self.replaced = self.ended;
         self.opened = Stamp::now();

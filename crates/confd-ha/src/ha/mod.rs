@@ -66,8 +66,6 @@ pub(crate) struct Driver {
     reconnects: Vec<oneshot::Sender<Result<(), Error>>>,
     backoff: Option<Backoff>,
     outage: Outage,
-    /// Whether the peer ended the last socket. One that has timed out may lead to a running daemon.
-    was_closed_by_peer: bool,
     timer: Option<Pin<Box<Sleep>>>,
 }
 
@@ -108,7 +106,6 @@ impl Driver {
         let mut driver = Self {
             backoff: options.reconnect.map(Reconnect::backoff),
             outage: Outage::default(),
-            was_closed_by_peer: false,
             witness: Witness::open(&options),
             options,
             commands,
@@ -190,7 +187,6 @@ impl Driver {
                 debug!("no longer waiting for the outstanding reply");
                 socket.fail_joins(&Cause::Replaced.into());
                 self.history.send_modify(History::socket_ended);
-                self.was_closed_by_peer = false;
                 self.in_flight = None;
                 self.open(None);
                 return Poll::Ready(());
@@ -287,8 +283,8 @@ impl Driver {
         let Phase::Open(socket) = mem::replace(&mut self.phase, placeholder) else {
             unreachable!("only an open socket can end");
         };
-        self.history.send_modify(History::socket_ended);
-        self.was_closed_by_peer = end.is_by_peer();
+        let record = if end.is_by_peer() { History::closed_by_peer } else { History::socket_ended };
+        self.history.send_modify(record);
         let uptime = socket.since.elapsed();
         debug!(?end, "HA socket closed");
         if let Some(backoff) = &mut self.backoff {
@@ -384,7 +380,7 @@ impl Driver {
     }
 
     fn reason_to_retry(&self, error: &Error) -> UnknownReason {
-        if error.is_not_listening() && self.was_closed_by_peer {
+        if self.history.borrow().shows_stop(error) {
             UnknownReason::NotListening
         } else if error.is_timeout() {
             UnknownReason::Unresponsive

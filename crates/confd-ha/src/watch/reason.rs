@@ -22,7 +22,8 @@ pub enum UnknownReason {
     /// the last attempt to [reconnect](crate::Builder::reconnect).
     ///
     /// It may have started again since, for up to the
-    /// [longest pause](crate::Reconnect::longest_pause) between attempts.
+    /// [longest pause](crate::Reconnect::longest_pause) between attempts. A proxy that ends, or a firewall
+    /// that resets connections, looks like a daemon that has stopped.
     NotListening,
     /// The client is [evicted](crate::ErrorKind::Evicted).
     ///
