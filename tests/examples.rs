@@ -263,7 +263,8 @@ mod health {
         fn try_to_promote(&mut self) -> bool {
             self.program.signal(Signal::USR1);
             let mut log = std::iter::from_fn(|| self.program.stderr_line());
-            let outcome = log.find(|line| line.contains("promoted") || line.contains("503"));
+            let outcome =
+                log.find(|line| line.contains("promoted") || line.contains("answering 503"));
             outcome.unwrap().contains("promoted")
         }
 

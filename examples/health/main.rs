@@ -4,8 +4,9 @@
 //! from any doubt about the quorum or the role until the next promotion. Its argument is the node's
 //! name in ConfD, `n1` by default.
 //!
-//! With the 503, and when it exits, it makes ConfD read-only and ends its role, or logs that it could not. **That fences nothing:
-//! stop the former primary before you promote another node.**
+//! With the 503, and when it exits, it makes ConfD read-only and ends its role, or logs that it could not. After another
+//! program has taken the HA socket, it leaves ConfD as it is. **None of that fences: stop the former primary before you promote
+//! another node.**
 //!
 //! These faults turn the answer to 503. The times are those of corosync's defaults on three nodes.
 //!
@@ -121,9 +122,7 @@ impl Node {
                 warn!(%verdict, "answering 503, for lack of quorum");
                 continue;
             }
-            // The previous holder is closed, so there is none to wait for.
-            let confd = Holder::builder(self.confd.clone(), self.name.as_str());
-            let confd = confd.handover(Duration::ZERO).spawn();
+            let confd = Holder::spawn(self.confd.clone(), self.name.as_str());
             let Err(error) = self.be_primary(confd.clone()).await;
             self.primary.send_replace(None);
             // Discard a promotion that was queued before the fault.
@@ -145,7 +144,7 @@ impl Node {
                 now = quorum.wait_for(|now| !now.is_quorate()) => Err(format!("no quorum: {}", now?))?,
                 now = confd.changed() => match now? {
                     role::Report { fell_back: Some(reason), .. } => Err(reason)?,
-                    now if is_open(&now) => info!("promoted"),
+                    now if is_open(&now) => info!(%now, "promoted"),
                     _ => {}
                 },
                 () = sleep(MAX_PAUSE / 10) => {}

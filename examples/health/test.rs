@@ -295,14 +295,23 @@ async fn program_can_start_before_both_daemons() {
     assert_eq!(endpoint.promote().await, 503);
 
     let confd = daemons.fake_confd(1).phase0().start().await.unwrap();
-    for greeting in [Greeting::Silent, Greeting::Unavailable, Greeting::Accept] {
+    for greeting in [Greeting::Silent, Greeting::Unavailable] {
         confd.greet(greeting);
         assert_eq!(endpoint.promote().await, 503);
     }
+    confd.greet(Greeting::Accept);
     confd.leave_phase0();
     assert_eq!(endpoint.status_after(SETTLED).await, 503);
     assert_eq!(confd.status().state, HaState::None, "a failed promotion is not made later");
-    assert_eq!(endpoint.promote().await, 200);
+
+    confd.set_start_phase(confd::StartPhase::Zero);
+    assert_eq!(endpoint.promote().await, 503);
+    confd.leave_phase0();
+    assert_eq!(
+        endpoint.status_after(SETTLED).await,
+        200,
+        "a promotion waits for this run to start"
+    );
 }
 
 #[tokio::test(start_paused = true)]

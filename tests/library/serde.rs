@@ -104,3 +104,24 @@ fn of_cpg_and_confd() {
     assert_eq!(json!(node), json!({ "id": "node1", "address": "10.0.0.1" }));
     assert_eq!(json!(confd_ha::HaState::Primary), json!("primary"));
 }
+
+#[test]
+fn of_the_holder() {
+    use confd_ha::role::{Goal, Reason, Report, State};
+
+    assert_eq!(written(&State::InSync), json!("in_sync"));
+    let node = confd_ha::Node::new("n1", "10.0.0.1");
+    assert_eq!(json!(Goal::Secondary(node.clone())), json!({ "secondary": node }));
+    let mut report = Report::default();
+    report.fell_back = Some(Reason::LostRole);
+    assert_eq!(
+        json!(report),
+        json!({
+            "goal": "closed",
+            "state": "may_take_writes",
+            "secondaries": [],
+            "fell_back": { "kind": "lost_role", "message": "the daemon has lost its role" },
+            "last_error": null,
+        })
+    );
+}

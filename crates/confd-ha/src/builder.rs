@@ -6,23 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_codec::confd_ha::access::AccessCheck;
-use quorate_codec::confd_ha::frame::FrameError;
-use quorate_codec::confd_ha::handshake::{ClientKind, LibraryVersion, ProtocolVersion, Sizes};
-use quorate_codec::confd_ha::read_only::{ReadOnlyCodec, ReadOnlyReply, SetReadOnly};
-use quorate_codec::confd_ha::session::Closed;
+use quorate_codec::confd_ha::handshake::{LibraryVersion, ProtocolVersion, Sizes};
 use quorate_codec::confd_ha::{CONFD_PORT, NSO_PORT};
 use quorate_codec::limits::MAX_FRAME;
-use quorate_support::timer::timeout;
 use quorate_support::trust::Trust;
-use tokio_util::codec::Framed;
-use tracing::{trace, warn};
+use tracing::warn;
 
-use crate::connect::{connect, with_connect_timeout};
 use crate::environment::{Environment, has_confd_address};
 use crate::error::{Cause, SecretProblem};
 use crate::events::{EventsBuilder, SubscriptionForm};
+use crate::read_only::ReadOnlySocket;
 use crate::secret::{Secret, TrailingNewline};
-use crate::socket::{self, Socket};
 use crate::{Client, Endpoint, Error, Reconnect, Token};
 
 /// The largest length that a frame's 32-bit prefix can hold.
@@ -66,6 +60,7 @@ pub struct Builder {
     newline: TrailingNewline,
     /// `None` selects the product's default.
     access_check: Option<AccessCheck>,
+    is_call_timeout_set: bool,
     /// The first setting that is invalid.
     invalid: Option<Error>,
 }
@@ -101,6 +96,7 @@ impl Builder {
             reconnect: None,
             subscription_form: SubscriptionForm::default(),
             max_frame: MAX_FRAME,
+            is_quiet: false,
         };
         Self {
             options,
@@ -109,6 +105,7 @@ impl Builder {
             access_file: None,
             newline: TrailingNewline::Keep,
             access_check: None,
+            is_call_timeout_set: false,
             invalid: None,
         }
     }
@@ -379,8 +376,11 @@ impl Builder {
     }
 
     /// Sets the timeout for commands. Defaults to 5 s; `None` disables it.
+    ///
+    /// Unless you set it, a [holder](crate::role::Holder) gives NSO 30 s for a change of role.
     pub fn call_timeout(mut self, timeout: impl Into<Option<Duration>>) -> Self {
         self.options.call_timeout = timeout.into();
+        self.is_call_timeout_set = true;
         self
     }
 
@@ -466,13 +466,7 @@ impl Builder {
     /// Panics if called outside a tokio runtime with I/O and time enabled.
     #[doc(alias = "confd_ha_connect")]
     pub async fn connect(mut self) -> Result<Client, Error> {
-        if let Some(path) = self.token_file.take() {
-            let token = Token::from_file(&path)?;
-            if let Some(warning) = token.warning() {
-                warn!(path = %path.display(), "{warning}");
-            }
-            self = self.token(token);
-        }
+        self.read_token_file()?;
         let options = self.into_options()?;
         match options.token.as_ref().map(Secret::as_bytes) {
             None => Err(Cause::NoToken.into()),
@@ -525,18 +519,45 @@ impl Builder {
     /// Panics if called outside a tokio runtime with I/O and time enabled.
     #[doc(alias = "maapi_set_readonly_mode")]
     pub async fn set_read_only(&self, read_only: bool) -> Result<(), Error> {
-        let options = self.clone().into_options()?;
-        let (framed, _) =
-            with_connect_timeout(&options, connect(&options, ClientKind::Maapi)).await?;
-        let framed = framed.map_codec(|_| ReadOnlyCodec::new(options.max_frame));
-        let call = request_read_only(framed, SetReadOnly(read_only), options.nso);
-        let result = match options.call_timeout {
-            Some(limit) => {
-                timeout(limit, call).await.unwrap_or_else(|_| Err(Cause::ReadOnlyTimeout.into()))
-            }
-            None => call.await,
-        };
-        result.map_err(Error::sent)
+        ReadOnlySocket::open(self.clone().into_options()?).await?.set(read_only).await
+    }
+
+    /// Reads the token file, unless there is none or it has been read.
+    pub(crate) fn read_token_file(&mut self) -> Result<(), Error> {
+        let Some(path) = &self.token_file else { return Ok(()) };
+        let token = Token::from_file(path)?;
+        if let Some(warning) = token.warning() {
+            warn!(path = %path.display(), "{warning}");
+        }
+        self.options.token = Some(Secret::new(token.as_ref()));
+        self.token_file = None;
+        Ok(())
+    }
+
+    /// Reads the access file, unless there is none or it has been read.
+    pub(crate) fn read_access_file(&mut self) -> Result<(), Error> {
+        let Some(path) = &self.access_file else { return Ok(()) };
+        self.options.secret = Some(Secret::of_file(path, self.newline)?);
+        self.access_file = None;
+        Ok(())
+    }
+
+    pub(crate) fn selected_access_file(&self) -> Option<PathBuf> {
+        self.access_file.clone()
+    }
+
+    /// Returns the call timeout, or `for_nso` if the daemon is NSO and the caller has set no timeout.
+    pub(crate) fn call_timeout_or_for_nso(&self, for_nso: Duration) -> Option<Duration> {
+        if self.options.nso && !self.is_call_timeout_set {
+            return Some(for_nso);
+        }
+        self.options.call_timeout
+    }
+
+    /// Sets [`Options::is_quiet`].
+    pub(crate) fn quiet(mut self) -> Self {
+        self.options.is_quiet = true;
+        self
     }
 
     pub(crate) fn into_options(mut self) -> Result<Arc<Options>, Error> {
@@ -550,9 +571,7 @@ impl Builder {
         if token_len > self.options.max_frame {
             return Err(Error::too_long("the token", token_len));
         }
-        if let Some(path) = &self.access_file {
-            self.options.secret = Some(Secret::of_file(path, self.newline)?);
-        }
+        self.read_access_file()?;
         let default = if self.options.nso { AccessCheck::Sha256 } else { AccessCheck::Md5 };
         self.options.access_check = self.access_check.unwrap_or(default);
         Ok(Arc::new(self.options))
@@ -614,31 +633,8 @@ pub(crate) struct Options {
     pub(crate) subscription_form: SubscriptionForm,
     /// The longest frame, in bytes.
     pub(crate) max_frame: usize,
-}
-
-async fn request_read_only(
-    mut framed: Framed<Socket, ReadOnlyCodec>,
-    request: SetReadOnly,
-    is_nso: bool,
-) -> Result<(), Error> {
-    let failed = |error| match error {
-        FrameError::Io(error) => Cause::Lost(Some(error)),
-        FrameError::Malformed(error) => Cause::Malformed(error),
-        _ => Cause::SessionEnded(Closed::EofInFrame),
-    };
-    socket::set_reset_on_close(framed.get_ref(), true);
-    trace!(order = ?request, "sending");
-    socket::send(&mut framed, request).await.map_err(failed)?;
-    let reply = socket::next(&mut framed).await.transpose().map_err(failed)?;
-    trace!(?reply, "received");
-    socket::set_reset_on_close(framed.get_ref(), false);
-    match reply {
-        Some(ReadOnlyReply::Ok) => Ok(()),
-        Some(ReadOnlyReply::Refused(refusal)) => {
-            Err(Cause::Refused { what: "the read-only request", refusal, is_nso }.into())
-        }
-        None => Err(Cause::SessionEnded(Closed::Eof).into()),
-    }
+    /// Whether subscriptions and rejected connections go unlogged, because a holder logs their outcome.
+    pub(crate) is_quiet: bool,
 }
 
 #[cfg(test)]

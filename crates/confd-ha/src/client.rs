@@ -507,6 +507,18 @@ impl Client {
         Watch::start(self, interval).await
     }
 
+    /// Returns whether the HA socket has ended, even if the runtime has not noticed that yet.
+    ///
+    /// The driver reads whatever has arrived before it fails a command that has expired. A query without any
+    /// time therefore brings the history up to date, and is never sent.
+    pub(crate) async fn has_socket_ended(&self) -> bool {
+        let has_ended = || self.link().history().outage().is_some();
+        if !has_ended() {
+            let _expired = self.with_timeout(Duration::ZERO).status().await;
+        }
+        has_ended()
+    }
+
     pub(crate) fn link(&self) -> &Link {
         &self.shared.link
     }

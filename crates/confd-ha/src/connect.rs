@@ -64,7 +64,9 @@ async fn handshake(
     let closed = || {
         let error = Error::from(Cause::ClosedInHandshake { endpoint: place.clone(), access });
         // Log it, because a reconnecting client that lacks the secret would fail silently forever.
-        warn!(%error, "not admitted");
+        if !options.is_quiet {
+            warn!(%error, "not admitted");
+        }
         error
     };
     let failed = |error: HandshakeError| match error {

@@ -75,6 +75,7 @@
 //!
 //! This crate logs with [`tracing`](https://docs.rs/tracing), under the target `confd_ha`.
 //!
+//! - A [holder](role) logs each goal that it reaches at `info`, and each fallback and new fault at `warn`.
 //! - `debug` has the evidence on which a client concludes that it was evicted or has lost the
 //!   daemon, each failure to open its [liveness connection](Client#disconnection), and why a watch
 //!   doubts its role.
@@ -82,7 +83,7 @@
 //!
 //! # Feature flags
 //!
-//! `serde` makes [`HaView`], [`Status`] and their fields serializable. Field names are stable.
+//! `serde` makes [`HaView`], [`Status`], [`role::Report`] and their fields serializable. Field names are stable.
 //!
 //! # Security
 //!
@@ -118,6 +119,7 @@ mod error;
 pub mod events;
 mod ha;
 mod join;
+mod read_only;
 pub mod role;
 mod secret;
 mod socket;

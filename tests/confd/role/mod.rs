@@ -1,13 +1,16 @@
 //! `role::Holder`, through each fault that it names.
 
+mod ownership;
 mod random;
+mod reports;
+mod slow;
 
 use std::assert_matches;
 use std::time::Duration;
 
 use confd_ha::role::{Goal, Holder, Reason, Report, State};
 use confd_ha::{Client, ErrorCode, ErrorKind, HaEvent, HaState, Node, Status};
-use quorate_codec::confd_ha::{Order, OrderNumber, Refusal};
+use quorate_codec::confd_ha::{HaEventType, Order, OrderNumber, Refusal};
 use quorate_fixtures::confd::{self, Cluster, FakeConfd, Greeting, Quirk, Reaction};
 use quorate_tests::runtime::multi_thread;
 use tokio::time::{Instant, sleep, timeout};
@@ -47,13 +50,12 @@ async fn holding(fake: confd::Builder, goal: Goal) -> (Daemon, Holder) {
     (daemon, holder)
 }
 
-/// Spawns a holder that does not wait for a predecessor, for tests on the real clock.
-fn alone(daemon: &Daemon) -> Holder {
-    Holder::builder(daemon.builder(), "n2").handover(Duration::ZERO).spawn()
-}
-
 fn promotions(fake: &FakeConfd) -> usize {
     fake.orders().iter().filter(|order| matches!(order, Order::BePrimary(_))).count()
+}
+
+fn joins(fake: &FakeConfd) -> usize {
+    fake.orders().iter().filter(|order| matches!(order, Order::BeSecondary(_))).count()
 }
 
 #[track_caller]
@@ -199,69 +201,6 @@ async fn a_mistake_in_the_settings_is_reported() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_evicted_holder_blocks_writes_once_and_leaves_the_socket() {
-    for goal in [Goal::Primary, Goal::Secondary(n1())] {
-        let (daemon, holder) = holding(with_primary(), goal).await;
-        let operator = daemon.client().await;
-        sleep(3 * SECOND).await;
-        let now = holder.now();
-        assert_eq!((now.goal, now.state), (Goal::Closed, State::MayTakeWrites));
-        assert_matches!(now.fell_back, Some(Reason::Evicted));
-        assert!(daemon.is_read_only());
-
-        daemon.builder().set_read_only(false).await.unwrap();
-        sleep(SETTLED).await;
-        assert!(!daemon.is_read_only());
-
-        holder.set_goal(Goal::Primary);
-        sleep(SETTLED).await;
-        assert_matches!(holder.now().fell_back, Some(Reason::Evicted));
-        assert_matches!(holder.close().await, Err(Reason::Evicted));
-        assert!(!daemon.is_read_only());
-        operator.status().await.unwrap();
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_holder_that_takes_over_stays_open_although_the_evicted_one_blocks_writes() {
-    let (daemon, evicted) = holding(with_primary(), Goal::Primary).await;
-    sleep(SETTLED).await;
-    let mut holder = Holder::spawn(daemon.builder(), "n2");
-    reach(&mut holder, Goal::Primary).await;
-    drop(evicted);
-    for _ in 0..300 {
-        sleep(10 * MOMENT).await;
-        assert_eq!((holder.now().state, daemon.is_read_only()), (State::Open, false));
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_primary_whose_successor_ends_its_role_names_the_eviction() {
-    let (daemon, evicted) = holding(with_primary(), Goal::Primary).await;
-    let _successor = Holder::spawn(daemon.builder(), "n2");
-    sleep(SETTLED).await;
-    assert_matches!(evicted.now().fell_back, Some(Reason::Evicted));
-}
-
-async fn assert_stays_closed_after_a_takeover(daemon: &Daemon) {
-    let mut holder = Holder::spawn(daemon.builder(), "n2");
-    until(&mut holder, Report::is_at_goal).await;
-    for _ in 0..500 {
-        sleep(MOMENT).await;
-        assert_closed(daemon);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_secondary_that_is_evicted_just_before_its_join_allows_no_writes() {
-    let daemon = Daemon::on_stopped_clock(with_primary()).await;
-    let evicted = Holder::builder(daemon.builder(), "n2").read_only_secondary(false).spawn();
-    evicted.set_goal(Goal::Secondary(n1()));
-    sleep(Duration::from_millis(3500)).await;
-    assert_stays_closed_after_a_takeover(&daemon).await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_read_only_mode_that_an_operator_has_set_stays() {
     let (daemon, _holder) = holding(with_primary(), Goal::Primary).await;
     daemon.builder().set_read_only(true).await.unwrap();
@@ -285,31 +224,53 @@ async fn a_secondary_that_needs_the_mode_off_misses_no_write_after_a_takeover() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_primary_opens_only_after_an_earlier_request_to_block_has_ended() {
+async fn a_primary_opens_only_after_an_earlier_block_has_ended() {
     let (daemon, mut holder) = holding(with_primary(), Goal::Closed).await;
-    sleep(SETTLED + SECOND).await;
-    daemon.greet(Greeting::Delay(2 * SECOND));
+    daemon.delay_read_only(true, 2 * SECOND);
     holder.set_goal(Goal::Secondary(n1()));
     sleep(MOMENT).await;
-    daemon.greet(Greeting::Accept);
-    let start = Instant::now();
     assert_eq!(reach(&mut holder, Goal::Primary).await.state, State::Open);
-    assert!(start.elapsed() > SECOND);
     sleep(SETTLED).await;
     assert_eq!(daemon.write("key", "value"), Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_primary_that_is_evicted_while_it_waits_for_such_a_request_does_not_open() {
-    let (daemon, evicted) = holding(with_primary(), Goal::Closed).await;
-    sleep(SETTLED + SECOND).await;
-    daemon.greet(Greeting::Delay(2 * SECOND));
-    evicted.set_goal(Goal::Secondary(n1()));
+async fn a_daemon_is_closed_only_after_an_earlier_opening_has_ended() {
+    let (daemon, holder) = holding(with_primary(), Goal::Closed).await;
+    daemon.delay_read_only(false, 2 * SECOND);
+    holder.set_goal(Goal::Primary);
     sleep(MOMENT).await;
-    daemon.greet(Greeting::Accept);
-    evicted.set_goal(Goal::Primary);
+    // Only a block of its own can close the daemon while this command waits.
+    daemon.react(OrderNumber::BeNone, Reaction::Delay(3 * SECOND));
+    holder.set_goal(Goal::Closed);
+    sleep(2 * SECOND + MOMENT).await;
+    assert!(daemon.is_read_only());
+    assert_eq!(holder.now().state, State::MayTakeWrites);
+    sleep(SETTLED).await;
+    assert_closed(&daemon);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_promotion_is_announced_before_and_blocked_after() {
+    let fake = with_primary().quirk(Quirk::RoleChangeClearsReadOnly);
+    let (daemon, holder) = holding(fake, Goal::Closed).await;
+    daemon.react(OrderNumber::BePrimary, Reaction::Delay(SECOND));
+    daemon.react(OrderNumber::Status, Reaction::Delay(2 * SECOND));
+    holder.set_goal(Goal::Primary);
+    sleep(SECOND / 2).await;
+    assert_eq!((promotions(&daemon), holder.now().state), (1, State::MayTakeWrites));
     sleep(SECOND).await;
-    assert_stays_closed_after_a_takeover(&daemon).await;
+    assert_eq!((daemon.status().state, daemon.is_read_only()), (HaState::Primary, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_falls_back_when_only_its_heartbeats_stop() {
+    let (daemon, holder) = holding(with_primary(), Goal::Primary).await;
+    daemon.hang();
+    sleep(15 * SECOND + MOMENT).await;
+    assert_closed(&daemon);
+    daemon.recover();
+    assert_matches!(fallen_back(&daemon, &holder).await, Reason::Unresponsive);
 }
 
 #[tokio::test(start_paused = true)]
@@ -339,13 +300,41 @@ async fn a_secondary_joins_again_after_each_fault() {
 #[tokio::test(start_paused = true)]
 async fn a_long_copy_is_in_sync_only_at_its_end() {
     let quirks = [Quirk::EarlyJoinResult, Quirk::JoinDelaysStatus, Quirk::SecondaryDuringCopy];
-    for quirk in quirks {
-        let fake = with_primary().quirk(quirk).sync_delay(2 * SETTLED);
-        let start = Instant::now();
-        let (daemon, _holder) = holding(fake, Goal::Secondary(n1())).await;
-        assert!(!daemon.is_copying(), "{quirk:?}");
-        assert_eq!(start.elapsed().as_secs(), 2 * SETTLED.as_secs(), "{quirk:?}");
+    for first in quirks {
+        for second in quirks {
+            let fake = with_primary().quirk(first).quirk(second).sync_delay(4 * SETTLED);
+            let start = Instant::now();
+            let (daemon, _holder) = holding(fake, Goal::Secondary(n1())).await;
+            assert!(!daemon.is_copying(), "{first:?}, {second:?}");
+            assert_eq!(start.elapsed().as_secs(), 4 * SETTLED.as_secs(), "{first:?}, {second:?}");
+        }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_fails_in_silence_is_tried_again() {
+    let silent = [Quirk::EarlyJoinResult, Quirk::OmitsEvent(HaEventType::BeSecondaryResult)];
+    for first in silent {
+        for second in [first, Quirk::SecondaryDuringCopy] {
+            let fake = with_primary().quirk(first).quirk(second).sync_delay(5 * SECOND);
+            let (daemon, mut holder) = holding(fake, Goal::Closed).await;
+            holder.set_goal(Goal::Secondary(n1()));
+            sleep(SECOND).await;
+            daemon.lose_primary(ErrorCode::HaClosed);
+            assert_eq!(until(&mut holder, Report::is_at_goal).await.state, State::InSync);
+            assert_eq!((joins(&daemon), daemon.is_copying()), (2, false), "{first:?}, {second:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_ends_at_the_sync_timeout() {
+    let daemon = Daemon::on_stopped_clock(with_primary().sync_delay(SETTLED)).await;
+    let mut holder = Holder::spawn(daemon.builder().sync_timeout(5 * SECOND), "n2");
+    holder.set_goal(Goal::Secondary(n1()));
+    let now = until(&mut holder, |now| now.state == State::Closed).await;
+    assert_matches!(now.last_error, Some(Reason::Unresponsive));
+    assert!(!daemon.is_copying());
 }
 
 #[tokio::test(start_paused = true)]
@@ -425,13 +414,40 @@ async fn closing_leaves_the_daemon_read_only_and_ends_every_clone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closing_fails_if_the_daemon_hangs_or_is_stopped() {
+async fn closing_blocks_writes_before_it_ends_the_role() {
+    let (daemon, holder) = holding(with_primary(), Goal::Primary).await;
+    daemon.react(OrderNumber::BeNone, Reaction::Delay(2 * SECOND));
+    let closing = tokio::spawn(holder.close());
+    sleep(SECOND).await;
+    assert_eq!((daemon.status().state, daemon.is_read_only()), (HaState::Primary, true));
+    closing.await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_succeeds_only_if_the_daemon_answers_or_has_stopped() {
     let (daemon, holder) = holding(with_primary(), Goal::Primary).await;
     daemon.hold_orders(true);
     assert_matches!(holder.close().await, Err(Reason::Unresponsive));
 
     let (daemon, holder) = holding(with_primary(), Goal::Primary).await;
+    let confd = daemon.builder();
     daemon.fake.stop().await;
+    holder.close().await.unwrap();
+
+    let never_reached = Holder::spawn(confd, "n2").close().await;
+    assert_matches!(never_reached, Err(Reason::Failed(error)) if error.is_not_listening());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_daemon_whose_socket_the_client_has_ended_is_not_known_to_be_stopped() {
+    let (daemon, holder) = holding(with_primary(), Goal::Primary).await;
+    // The client closes its HA socket after this reply, and finds no socket file afterwards.
+    daemon.react(OrderNumber::Status, Reaction::HugeLength);
+    std::fs::remove_file(daemon.unix_path().unwrap()).unwrap();
+    sleep(SETTLED).await;
+    assert_eq!(daemon.write("key", "value"), Ok(()));
+    assert_eq!(holder.now().state, State::MayTakeWrites);
+    assert_matches!(holder.now().fell_back, Some(Reason::Failed(error)) if error.kind() == ErrorKind::Protocol);
     assert_matches!(holder.close().await, Err(Reason::Failed(error)) if error.is_not_listening());
 }
 
@@ -448,7 +464,7 @@ fn a_holder_whose_runtime_has_shut_down_knows_nothing() {
     let home = multi_thread(1);
     let daemon = home.block_on(Daemon::start(with_primary()));
     let runtime = multi_thread(1);
-    let mut holder = runtime.block_on(async { alone(&daemon) });
+    let mut holder = runtime.block_on(async { Holder::spawn(daemon.builder(), "n2") });
     assert_eq!(home.block_on(reach(&mut holder, Goal::Primary)).state, State::Open);
     drop(runtime);
     assert_eq!(holder.now().state, State::MayTakeWrites);
@@ -460,7 +476,7 @@ fn a_holder_whose_runtime_has_shut_down_knows_nothing() {
 fn a_goal_that_was_reached_holds_while_goals_change_on_another_thread() {
     multi_thread(2).block_on(async {
         let daemon = Daemon::start(with_primary()).await;
-        let mut holder = alone(&daemon);
+        let mut holder = Holder::spawn(daemon.builder(), "n2");
         for round in 0..100 {
             holder.set_goal(Goal::Primary);
             std::thread::sleep(Duration::from_micros(30 * round));

@@ -1,11 +1,11 @@
-//! Random goals, restarts, hangs and cancellations, with each quirk of the fake.
+//! Random goals, restarts, hangs, cancellations and changes of holder, with each quirk of the fake.
 
 use std::time::Duration;
 
-use confd_ha::role::{Goal, Holder, State};
+use confd_ha::role::{Goal, Holder, HolderBuilder, Reason, State};
 use confd_ha::{Client, ErrorCode, HaState, Node};
 use fastrand::Rng;
-use quorate_codec::confd_ha::{HaEventType, OrderNumber};
+use quorate_codec::confd_ha::{HaEventType, Order, OrderNumber};
 use quorate_fixtures::confd::{self, FakeConfd, Quirk, Reaction};
 use quorate_tests::runtime::paused;
 use quorate_tests::seeds::{Seeds, Tally};
@@ -54,6 +54,7 @@ struct Run<'a> {
     builder: confd::Builder,
     /// `None` while the daemon is stopped.
     fake: Option<FakeConfd>,
+    settings: HolderBuilder,
     holder: Holder,
     is_hung: bool,
     /// The daemon has become writable by itself, and the holder has had no time to notice.
@@ -66,7 +67,7 @@ struct Run<'a> {
 
 impl Run<'_> {
     async fn step(&mut self) {
-        match (self.rng.u32(..12), &self.fake) {
+        match (self.rng.u32(..14), &self.fake) {
             (0..=4, _) => {
                 let goal = self.goal();
                 self.set_goal(goal);
@@ -88,6 +89,8 @@ impl Run<'_> {
                 self.delays += 1;
             }
             (10, Some(fake)) => fake.set_sync_delay(self.rng.u32(..4) * self.rng.u32(..8) * SECOND),
+            (11, _) => self.detach().await,
+            (12, Some(_)) if !self.is_hung && self.can_evict() => self.evict().await,
             _ => drop(timeout(Duration::ZERO, self.holder.changed()).await),
         }
         // The next step often interrupts the holder between two messages.
@@ -120,13 +123,65 @@ impl Run<'_> {
     async fn stop(&mut self) {
         let Some(fake) = self.fake.take() else { return };
         self.elections -= promotions(&fake);
-        let may_be_connecting = self.holder.now().state == State::MayTakeWrites;
         fake.stop().await;
         self.is_hung = false;
         self.delays = 0;
-        // A client that has only just connected takes a restart within a second for an eviction.
-        if may_be_connecting {
-            sleep(2 * SECOND).await;
+    }
+
+    /// Detaches the holder at whatever step it is, and spawns the next.
+    async fn detach(&mut self) {
+        let was_open = self.is_open_and_undisturbed();
+        self.holder.clone().detach().await;
+        self.tally.count("a primary is detached", was_open);
+        let keeps = self.rng.u32(..4) > 0;
+        self.holder = self.settings.clone().keep_primary(keeps).spawn();
+        if was_open && keeps {
+            self.assert_kept().await;
+        }
+    }
+
+    /// With these quirks, a holder cannot tell that it is evicted.
+    fn can_evict(&self) -> bool {
+        !matches!(self.quirk, Quirk::KeepsController | Quirk::EvictionClosesEvents)
+    }
+
+    /// Spawns the next holder while the previous one runs.
+    async fn evict(&mut self) {
+        // A holder that has yet to connect would evict its successor.
+        sleep(SETTLED).await;
+        let was_open = self.is_open_and_undisturbed();
+        let keeps = self.rng.u32(..4) > 0;
+        let successor = self.settings.clone().keep_primary(keeps).spawn();
+        let mut evicted = std::mem::replace(&mut self.holder, successor);
+        if was_open && keeps {
+            self.assert_kept().await;
+        }
+        let end = timeout(SETTLED, evicted.wait_for(|_| false)).await;
+        assert!(matches!(end, Ok(Err(Reason::Evicted))), "{:?}: {end:?}", self.quirk);
+        assert_eq!(evicted.now().state, State::MayTakeWrites);
+        self.tally.count("a primary is evicted", was_open);
+    }
+
+    fn is_open_and_undisturbed(&self) -> bool {
+        let is_disturbed = self.is_hung || self.is_unnoticed || self.fake.is_none();
+        self.holder.now().state == State::Open
+            && !is_disturbed
+            && self.quirk != Quirk::ControllerResetsRole
+    }
+
+    /// Checks that a new holder reports the primary as open, and that no write is refused until then.
+    async fn assert_kept(&self) {
+        let fake = self.fake.as_ref().unwrap();
+        let before = fake.orders().len();
+        for _ in 0..200 {
+            assert_eq!(fake.write("key", "value"), Ok(()), "{:?}", self.quirk);
+            yield_now().await;
+        }
+        if self.delays == 0 {
+            sleep(NOTICE).await;
+            assert_eq!(self.holder.now().state, State::Open, "{:?}", self.quirk);
+            assert!(fake.orders()[before..].iter().all(|order| *order == Order::Status));
+            self.tally.count("a primary is kept", true);
         }
     }
 
@@ -185,9 +240,7 @@ impl Run<'_> {
             self.holder.set_goal(goal.clone());
             sleep(SETTLED).await;
         }
-        let never_joins = self.quirk == Quirk::OmitsEvent(HaEventType::BeSecondaryResult);
-        let goal =
-            if never_joins || self.rng.bool() { Goal::Primary } else { Goal::Secondary(n1()) };
+        let goal = if self.rng.bool() { Goal::Primary } else { Goal::Secondary(n1()) };
         sleep(SETTLED).await;
         self.holder.set_goal(goal.clone());
         sleep(SETTLED).await;
@@ -201,14 +254,16 @@ impl Run<'_> {
 async fn run(seed: u64, quirk: Quirk, tally: &Tally) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("ipc");
-    let holder = Holder::builder(Client::builder().unix(&path).token("tok"), "n2");
+    let settings = Holder::builder(Client::builder().unix(&path).token("tok"), "n2");
+    let settings = settings.read_only_secondary(quirk != Quirk::ReadOnlyStopsReplication);
     let mut run = Run {
         rng: Rng::with_seed(seed),
         tally,
         quirk,
         builder: with_primary().unix(&path).quirk(quirk),
         fake: None,
-        holder: holder.read_only_secondary(quirk != Quirk::ReadOnlyStopsReplication).spawn(),
+        holder: settings.clone().spawn(),
+        settings,
         is_hung: false,
         is_unnoticed: false,
         delays: 0,
@@ -225,7 +280,8 @@ async fn run(seed: u64, quirk: Quirk, tally: &Tally) {
 fn the_daemon_is_never_writable_while_the_holder_says_otherwise() {
     let states = [State::Open, State::Copying, State::InSync, State::Closed];
     let seeds = Seeds::histories(scaled(1, 4) * u32::try_from(QUIRKS.len()).unwrap());
-    seeds.require(states).require(["a copy is cancelled"]).run(|seed, tally| {
+    let changes = ["a primary is detached", "a primary is evicted", "a primary is kept"];
+    seeds.require(states).require(["a copy is cancelled"]).require(changes).run(|seed, tally| {
         paused().block_on(run(seed, QUIRKS[usize::try_from(seed).unwrap() % QUIRKS.len()], tally));
     });
 }

@@ -69,6 +69,11 @@ impl Link {
         }
     }
 
+    /// Waits until there is no HA socket. Unlike [`lost`](Self::lost), it does not wait for the cause.
+    pub(crate) async fn ended(&self) {
+        drop(self.history.clone().wait_for(|history| history.outage().is_some()).await);
+    }
+
     /// Returns the history. The driver waits while it is borrowed.
     pub(crate) fn history(&self) -> watch::Ref<'_, History> {
         self.history.borrow()

@@ -18,10 +18,7 @@
 //! # let mut fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 //! # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
 //! let daemon = Client::builder().tcp(address).token("secret");
-//! # /*
 //! let mut confd = Holder::spawn(daemon, "n1");
-//! # */
-//! # let mut confd = Holder::builder(daemon, "n1").handover(std::time::Duration::ZERO).spawn();
 //! confd.set_goal(Goal::Primary);
 //! assert_eq!(confd.wait_for(Report::is_at_goal).await?.state, State::Open);
 //!
@@ -38,41 +35,54 @@
 //!
 //! Every change of role begins in the role none. The holder blocks writes before each command and again
 //! after it, since the command may clear read-only mode. It opens a primary only after the daemon has
-//! accepted the promotion, and its status shows it.
+//! accepted the promotion, and its status shows the role.
+//!
+//! A daemon that is starting refuses commands with `BADSTATE`. The holder repeats such a command until the daemon
+//! accepts it or stops, and shows the refusal as [`Report::last_error`].
 //!
 //! # Faults
 //!
-//! After any fault the holder blocks writes, and tries that four times a second until the daemon confirms.
+//! A fault is a command that fails, or a daemon that restarts, hangs or loses its role. After any fault the
+//! holder blocks writes, and tries that four times a second until the daemon confirms. Other steps that keep
+//! failing are tried less and less often, down to once in 8 s.
 //!
-//! | Fault | A primary | A secondary |
-//! |---|---|---|
-//! | A command fails, or the daemon restarts, hangs or loses its role | Its goal falls back to closed | It joins again, after a second in the state closed |
-//! | Another controller takes the HA socket | Its goal falls back to closed | The same |
+//! - A primary's goal falls back to closed. **A holder never promotes again by itself**, because another node may
+//!   have become primary.
+//! - A secondary joins again, after at least a second in the state closed. A join that has no outcome is sent
+//!   again after 30 s, and then at doubling intervals.
 //!
-//! **A holder never promotes again by itself**, because another node may have become primary.
+//! # Restarts and evictions
 //!
-//! An evicted holder never takes the socket back. To take control again, close it and spawn another. Like a
-//! [reconnecting client](crate::Builder::reconnect), it misses a takeover while it is disconnected, and can
-//! take a daemon that stops slowly, or restarts within a second, for one that has a new controller.
+//! The daemon belongs to the controller that has its HA socket. To restart your program without closing a
+//! primary, [detach](Holder::detach) the old holder, and let the new holder
+//! [keep the primary](HolderBuilder::keep_primary). The new holder may also start first, and evict the old holder.
 //!
-//! The program that has evicted it may be no controller, so it blocks writes once, and then leaves the daemon
-//! alone. A new holder waits for that: it opens nothing in its [first 4 s](HolderBuilder::handover).
-//! A request to allow writes that is in flight at the eviction still takes effect, until that block.
+//! An evicted holder sends nothing more, and ends. Its last report is [`State::MayTakeWrites`], and
+//! [`Holder::changed`] then fails with [`Reason::Evicted`]. **If the evicting program is no controller, such as a
+//! status query, nothing closes the daemon until you spawn another holder.**
+//!
+//! Like a [reconnecting client](crate::Builder::reconnect), a holder misses a takeover while it is disconnected, and
+//! can mistake a daemon that stops slowly for a daemon that has a new controller.
 //!
 //! # Limits
 //!
-//! A state lags behind a fault by the time that it takes to notice it.
+//! A state lags behind a fault by the time that it takes to notice the fault.
 //!
-//! - A restarted daemon is writable until the holder reaches it, unless you start it in phases.
+//! - A restarted daemon is writable until the holder reaches it, unless you start the daemon in phases.
 //! - A hang, or a host that has lost power, is noticed within one and a half
-//!   [heartbeats](HolderBuilder::heartbeat). An eviction is noticed within 3 s.
-//! - If another program turns read-only mode off, it stays off until the next heartbeat. If it turns the mode
-//!   on, the holder neither sees nor undoes that.
+//!   [heartbeats](HolderBuilder::heartbeat). An evicted holder ends within 3 s.
+//! - If another program turns read-only mode off, the mode stays off until the next heartbeat. If another program
+//!   turns the mode on, the holder neither sees nor undoes that: the state stays `Open`, and writes are refused.
+//! - An earlier holder counts as such a program in two cases. The daemon may execute a request late that the holder
+//!   had sent before its eviction. And a holder that is disconnected, as after a restart, blocks writes without
+//!   knowing of a successor.
 //! - Nothing happens while the process is paused or its runtime is blocked.
 //! - A transaction that was open before writes were blocked may still commit.
 
+mod daemon;
 mod holder;
 mod report;
+mod reporter;
 mod session;
 mod task;
 

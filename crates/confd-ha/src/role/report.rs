@@ -6,6 +6,8 @@ use crate::{Error, ErrorKind, Node};
 
 /// The role that a [`Holder`](super::Holder) keeps its daemon in.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "snake_case"))]
 #[non_exhaustive]
 pub enum Goal {
     /// Read-only, in the role none.
@@ -19,48 +21,61 @@ pub enum Goal {
 
 /// What is known of the daemon.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "snake_case"))]
 #[non_exhaustive]
 pub enum State {
     /// The holder cannot tell whether the daemon accepts writes.
     ///
-    /// This is the state at first, after a fault, and for a moment during each change of role. If it lasts,
-    /// fence the node before you promote another.
+    /// This is the state at first, after a fault, for a moment during each change of role, and once the holder
+    /// has ended. If the state lasts, fence the node before you promote another.
     #[default]
     MayTakeWrites,
-    /// It is the primary, and has confirmed that read-only mode is off.
+    /// The daemon is the primary, and has confirmed that read-only mode is off.
     Open,
-    /// It is read-only, and is joining its primary. Its database may be incomplete.
+    /// The daemon is read-only, and is joining its primary. Its database may be incomplete.
     Copying,
-    /// It is a secondary, and has completed its copy.
+    /// The daemon is a secondary, and has reported the end of its copy.
     ///
     /// It can lack the latest writes: a secondary that is cut off notices that only after three ticks.
     InSync,
-    /// It is read-only, in the role none.
+    /// The daemon is read-only, in the role none.
     Closed,
-    /// Its connection has ended, and [nothing listens](Error::is_not_listening) at its address.
+    /// The daemon has closed the HA socket, and nothing listens at its address.
     ///
-    /// A daemon that the holder has never reached is not known to be stopped.
+    /// A monitor reports [`NotListening`](crate::UnknownReason::NotListening) on the same evidence, and with the
+    /// same limits. A daemon that the holder has never reached is not known to be stopped.
     Stopped,
 }
 
 /// A holder's goal and state.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Report {
     /// The goal that the holder pursues.
     pub goal: Goal,
-    /// What holds now.
+    /// What is known of the daemon now.
     pub state: State,
+    /// The secondaries of an [open](State::Open) primary, including those that are still copying. Empty in any
+    /// other state.
+    pub secondaries: Vec<Node>,
     /// Why the program's last goal has fallen back to [`Goal::Closed`], if it has.
     pub fell_back: Option<Reason>,
     /// The latest fault, until the goal is reached or replaced.
     pub last_error: Option<Reason>,
-    /// Counts the goals, so that the task cannot report on one that has been replaced.
+    /// Counts the goals, so that the task can tell when the goal has been replaced.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) revision: u64,
+    /// Whether the holder has yet to look for a primary to keep.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) may_keep_primary: bool,
 }
 
 /// Why a [`Holder`](super::Holder) has left its goal, or has not reached it.
-#[derive(Clone, Debug)]
+///
+/// With the feature `serde`, a reason is written as its `kind`, such as `lost_role`, and its `message`.
+#[derive(Clone)]
 #[non_exhaustive]
 pub enum Reason {
     /// A connection to the daemon has ended, as in a restart, or there is none yet.
@@ -69,11 +84,11 @@ pub enum Reason {
     Unresponsive,
     /// The daemon reports another role than the one that it was given.
     LostRole,
-    /// The client is [evicted](ErrorKind::Evicted).
+    /// The holder was [evicted](ErrorKind::Evicted), and has ended.
     Evicted,
     /// Connecting or a command has failed for another cause.
     Failed(Error),
-    /// The holder was closed, or its runtime has shut down.
+    /// The holder was closed or detached, or its runtime has shut down.
     Ended,
 }
 
@@ -89,27 +104,53 @@ impl Report {
         }
     }
 
-    pub(super) fn has_ended(&self) -> bool {
-        matches!(self.last_error, Some(Reason::Ended))
+    /// Returns why the holder has ended, if it has.
+    pub(super) fn end(&self) -> Option<Reason> {
+        self.last_error.clone().filter(|reason| matches!(reason, Reason::Ended | Reason::Evicted))
     }
 
-    /// Replaces the goal. A state that describes the role of the previous one ends with it.
+    /// Replaces the goal. The state survives only if it describes a daemon without a role.
     pub(super) fn set_goal(&mut self, goal: Goal) {
         let state = match self.state {
             State::Closed | State::Stopped => self.state,
             _ => State::MayTakeWrites,
         };
-        *self = Self { goal, state, revision: self.revision + 1, ..Self::default() };
+        let may_keep_primary = self.may_keep_primary && goal == Goal::Primary;
+        *self =
+            Self { goal, state, may_keep_primary, revision: self.revision + 1, ..Self::default() };
+    }
+
+    /// Records whether the holder has found a primary to keep. The revision stays, so that the pursuit goes on.
+    pub(super) fn decide_keeping(&mut self, is_primary: bool) {
+        self.may_keep_primary = false;
+        if is_primary {
+            self.goal = Goal::Primary;
+        }
     }
 
     pub(super) fn set_state(&mut self, state: State) {
         self.state = state;
+        self.secondaries.clear();
+    }
+
+    /// Records a state that the daemon's status has confirmed. `nodes` are the nodes that the status lists.
+    pub(super) fn confirm(&mut self, state: State, nodes: Vec<Node>) {
+        self.set_state(state);
+        if state == State::Open {
+            self.secondaries = nodes;
+        }
         if self.is_at_goal() {
             self.last_error = None;
         }
     }
 
-    /// Records a fault, which ends a goal that only the program may renew.
+    /// Records the refusal of a command that the holder will repeat. The goal stays.
+    pub(super) fn postpone(&mut self, refusal: Reason) {
+        self.set_state(State::MayTakeWrites);
+        self.last_error = Some(refusal);
+    }
+
+    /// Records a fault. A primary's goal falls back after any fault, and a secondary's when the holder ends.
     pub(super) fn fail(&mut self, state: State, reason: Reason) {
         let falls_back = match self.goal {
             Goal::Closed => false,
@@ -120,10 +161,11 @@ impl Report {
             self.set_goal(Goal::Closed);
             self.fell_back = Some(reason.clone());
         } else if let (Some(Reason::LostRole), Reason::Evicted) = (&self.fell_back, &reason) {
-            // The new controller's first command can show before the eviction does.
+            // The event of the new controller's first command can arrive before the HA socket ends.
             self.fell_back = Some(Reason::Evicted);
         }
-        self.state = state;
+        self.set_state(state);
+        self.may_keep_primary = false;
         self.last_error = Some(reason);
     }
 }
@@ -162,10 +204,14 @@ impl fmt::Display for State {
     }
 }
 
-/// Formats the state, the goal and the reasons on one line.
+/// Formats the state, the secondaries, the goal and the reasons on one line.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; the goal is {}", self.state, self.goal)?;
+        write!(f, "{}", self.state)?;
+        for (index, node) in self.secondaries.iter().enumerate() {
+            write!(f, "{} {node}", if index == 0 { " of" } else { "," })?;
+        }
+        write!(f, "; the goal is {}", self.goal)?;
         if let Some(reason) = &self.fell_back {
             write!(f, ", because {reason}")?;
         }
@@ -191,4 +237,31 @@ impl fmt::Display for Reason {
     }
 }
 
+/// Prints the same text as `Display`, so that a reason that `main` returns is readable.
+impl fmt::Debug for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 impl std::error::Error for Reason {}
+
+#[cfg(feature = "serde")]
+impl serde::Serialize for Reason {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        use serde::ser::SerializeStruct;
+
+        let kind = match self {
+            Self::Disconnected => "disconnected",
+            Self::Unresponsive => "unresponsive",
+            Self::LostRole => "lost_role",
+            Self::Evicted => "evicted",
+            Self::Failed(_) => "failed",
+            Self::Ended => "ended",
+        };
+        let mut fields = serializer.serialize_struct("Reason", 2)?;
+        fields.serialize_field("kind", kind)?;
+        fields.serialize_field("message", &self.to_string())?;
+        fields.end()
+    }
+}

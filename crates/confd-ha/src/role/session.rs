@@ -1,66 +1,58 @@
-//! The HA socket and the events of one run of the daemon. Both end with it, so no restart goes unnoticed.
+//! The daemon's events and status, from the moment when the holder has ended or adopted its role.
 
+use std::pin::pin;
 use std::time::Duration;
 
-use super::Reason;
-use crate::{Client, Event, Events, HaEvent, HaState, Node, NodeId};
+use quorate_codec::confd_ha::Refusal;
+use tokio::time::{sleep, timeout};
 
+use super::Reason;
+use crate::{Client, ErrorCode, Event, Events, HaEvent, HaState, Node, NodeId, Status, Wait};
+
+/// How long a join may go without an outcome before it is sent again. Each further wait is twice as long.
+const FIRST_REPETITION: Duration = Duration::from_secs(30);
+
+/// A client and a subscription. Neither reconnects, so a session ends with the daemon's run.
 pub(super) struct Session {
     client: Client,
     events: Events,
-    /// How long the daemon may be silent.
+    node: NodeId,
     patience: Duration,
 }
 
 impl Session {
-    /// Subscribes to the events. Those of commands that have returned do not arrive.
-    pub(super) async fn start(client: Client, heartbeat: Duration) -> Result<Self, Reason> {
+    /// Subscribes to the events. The subscription receives no event of a command that has already returned.
+    pub(super) async fn start(
+        client: Client,
+        node: NodeId,
+        heartbeat: Duration,
+    ) -> Result<Self, Reason> {
         let events = client.events().heartbeat(heartbeat).once().subscribe().await?;
-        Ok(Self { client, events, patience: patience(heartbeat) })
+        Ok(Self { client, events, node, patience: patience(heartbeat) })
     }
 
-    pub(super) async fn promote(&self, node: NodeId) -> Result<(), Reason> {
-        Ok(self.client.be_primary(node).await?)
-    }
-
-    /// Joins `primary`, and waits until the copy has ended.
-    pub(super) async fn join(&mut self, node: NodeId, primary: Node) -> Result<(), Reason> {
-        let client = self.client.clone();
-        let fault = async {
-            loop {
-                if let Err(reason) = self.next_event(HaState::Secondary).await {
-                    return reason;
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            joined = client.be_secondary_joined(node, primary) => joined?,
-            reason = fault => return Err(reason),
-        }
-        // A daemon may report success as soon as the copy begins.
-        while self.role().await? != HaState::Secondary {
-            let event = self.next_event(HaState::Secondary).await?;
-            if let Some(HaEvent::BeSecondaryResult(Err(_))) = event {
-                return Err(Reason::LostRole);
-            }
+    /// Joins `primary`, and waits until the copy has ended, or until the builder's sync timeout.
+    pub(super) async fn join(&mut self, primary: &Node) -> Result<(), Reason> {
+        let limit = self.client.options().sync_timeout.unwrap_or(Duration::MAX);
+        timeout(limit, self.copy(primary)).await.map_err(|_| Reason::Unresponsive)??;
+        // The status may lag behind the event, so allow it until the next event or heartbeat.
+        if self.status().await?.state != HaState::Secondary {
+            self.next_event(HaState::Secondary).await?;
         }
         Ok(())
     }
 
-    /// Checks that the status shows `role`.
-    pub(super) async fn confirm(&self, role: HaState) -> Result<(), Reason> {
-        if self.role().await? == role { Ok(()) } else { Err(Reason::LostRole) }
+    /// Returns the status. Fails unless it shows `role`.
+    pub(super) async fn confirm(&self, role: HaState) -> Result<Status, Reason> {
+        let status = self.status().await?;
+        if status.state == role { Ok(status) } else { Err(Reason::LostRole) }
     }
 
-    /// Waits for an event, or for a heartbeat, which is `None`. Fails if the daemon may have left `role`.
+    /// Waits for an HA event, or for a heartbeat, which is `None`.
+    ///
+    /// Fails if a heartbeat is overdue, or if the event says that the daemon has left `role`.
     pub(super) async fn next_event(&mut self, role: HaState) -> Result<Option<HaEvent>, Reason> {
-        let event = tokio::select! {
-            biased;
-            lost = self.client.lost() => return Err(lost.into()),
-            event = self.events.next() => event.ok_or(Reason::Disconnected)??,
-        };
-        match event {
+        match self.events.next().await.ok_or(Reason::Disconnected)?? {
             Event::Missed { .. } => Err(Reason::Unresponsive),
             Event::Ha { event: HaEvent::IsNone | HaEvent::NoPrimary { .. }, .. }
                 if role != HaState::None =>
@@ -72,12 +64,57 @@ impl Session {
         }
     }
 
-    async fn role(&self) -> Result<HaState, Reason> {
-        Ok(self.client.with_timeout(self.patience).status().await?.state)
+    /// Sends the join until the daemon reports its outcome.
+    ///
+    /// A copy can fail without an event, and the status does not tell a failed copy from a running one. Sending
+    /// the join again restarts a failed copy, and should leave a running one alone. Because the waits double, a
+    /// long copy ends even on a daemon that starts it anew.
+    async fn copy(&mut self, primary: &Node) -> Result<(), Reason> {
+        let mut wait = FIRST_REPETITION;
+        let code = loop {
+            self.client.be_secondary(self.node.clone(), primary.clone(), Wait::No).await?;
+            match self.outcome_within(wait).await? {
+                Some(Ok(())) => return Ok(()),
+                Some(Err(code)) => break code,
+                None => wait = wait.saturating_mul(2),
+            }
+        };
+        let error = self.client.refused("be-secondary", Refusal::new(code));
+        let error = error.with_primary(&primary.address);
+        // The event does not name its join. If it may be that of an earlier join, the latest may still run.
+        let may_be_earlier = wait != FIRST_REPETITION || code == ErrorCode::HaAbort;
+        Err(if may_be_earlier { error.ambiguous() } else { error }.into())
+    }
+
+    /// Waits for the end of the copy or for a refusal. Returns `None` if neither is reported in `time`.
+    ///
+    /// Only `SecondaryInitialized` shows that the copy has ended. A daemon may send a successful result, and
+    /// show the role secondary, as soon as the copy begins.
+    async fn outcome_within(
+        &mut self,
+        time: Duration,
+    ) -> Result<Option<Result<(), ErrorCode>>, Reason> {
+        let mut elapsed = pin!(sleep(time));
+        loop {
+            let event = tokio::select! {
+                biased;
+                event = self.next_event(HaState::Secondary) => event?,
+                () = &mut elapsed => return Ok(None),
+            };
+            match event {
+                Some(HaEvent::SecondaryInitialized(_)) => return Ok(Some(Ok(()))),
+                Some(HaEvent::BeSecondaryResult(Err(code))) => return Ok(Some(Err(code))),
+                _ => {}
+            }
+        }
+    }
+
+    async fn status(&self) -> Result<Status, Reason> {
+        Ok(self.client.with_timeout(self.patience).status().await?)
     }
 }
 
-/// Returns how long a daemon may be silent, which is when a heartbeat counts as missed.
+/// Returns how long a daemon may be silent before it counts as hung.
 pub(super) fn patience(heartbeat: Duration) -> Duration {
     heartbeat + heartbeat / 2
 }

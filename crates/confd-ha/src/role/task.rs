@@ -1,168 +1,202 @@
-//! Pursues the goal. It uses only the crate's public interface.
+//! The holder's task, which decides what to send to the daemon and what to report.
 //!
-//! A new goal cancels the pursuit at any `await`. So the task reports that the daemon may take writes before
-//! it does anything that could make it writable, and every pursuit begins by blocking writes.
+//! A *pursuit* is one attempt to bring the daemon to the goal and to hold it there. A new goal, or the end of the
+//! HA socket, cancels the pursuit at any `await`. Two rules make that safe. The task reports that the daemon may
+//! take writes before it sends a command that could make the daemon writable. And the first change that a pursuit
+//! makes is to block writes, unless it keeps a primary.
 
-use std::future::pending;
 use std::pin::pin;
-use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::{JoinSet, unconstrained};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tracing::warn;
 
-use super::session::{Session, patience};
-use super::{Goal, Reason, Report, State};
-use crate::{Builder, Client, Error, HaState, Node, NodeId, Reconnect};
+use super::daemon::{Command, Daemon};
+use super::reporter::Reporter;
+use super::session::Session;
+use super::{Goal, Reason, State};
+use crate::{ErrorCode, ErrorKind, HaState, Node};
 
-/// The least time between attempts that fail one after the other.
+/// The time between attempts to block writes. It never grows, because a restarted daemon is writable.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long a secondary stays closed before it joins again.
-const REJOIN_DELAY: Duration = Duration::from_secs(1);
+/// How long a secondary stays closed after its first fault.
+const REJOIN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Receives the result of [`Holder::close`](super::Holder::close).
-pub(super) type Closer = oneshot::Sender<Result<(), Reason>>;
+/// The longest pause before a command that a starting daemon has refused is sent again.
+const LONGEST_STARTING_PAUSE: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug)]
-pub(super) struct Settings {
-    pub(super) confd: Builder,
-    pub(super) node: NodeId,
-    pub(super) heartbeat: Duration,
-    pub(super) handover: Duration,
-    pub(super) read_only_secondary: bool,
+/// The longest pause after repeated failures.
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+
+/// A handle's request to end the holder, with the channel for the outcome.
+#[derive(Debug)]
+pub(super) enum Ending {
+    Close(oneshot::Sender<Result<(), Reason>>),
+    Detach(oneshot::Sender<()>),
 }
 
 pub(super) struct Task {
-    settings: Settings,
-    report: watch::Sender<Report>,
-    /// The revision of the goal that is being pursued.
-    revision: u64,
-    /// The latest client. It is kept until it is lost, so that it notices an eviction.
-    client: watch::Sender<Option<Client>>,
-    first_connected: Option<Instant>,
-    /// Whether writes were blocked after an eviction. The daemon then belongs to the new controller.
-    has_handed_over: bool,
-    /// The requests to block writes, until they end. One that was cancelled could overtake a later opening.
-    blocking: JoinSet<()>,
-    /// A request to allow writes, until its answer. It has no timeout, after which it could still be executed.
-    opening: JoinSet<Result<(), Error>>,
+    daemon: Daemon,
+    reporter: Reporter,
+    read_only_secondary: bool,
+    /// Whether any pursuit has failed.
+    has_failed: bool,
+    /// How long the next pursuit waits between blocking writes and ending the role.
+    close_pause: Duration,
+    /// How long a secondary stays closed before its next join.
+    join_pause: Duration,
 }
 
 impl Task {
-    pub(super) fn new(
-        settings: Settings,
-        report: watch::Sender<Report>,
-        client: watch::Sender<Option<Client>>,
-    ) -> Self {
-        let (blocking, opening) = (JoinSet::new(), JoinSet::new());
+    pub(super) fn new(daemon: Daemon, reporter: Reporter, read_only_secondary: bool) -> Self {
         Self {
-            settings,
-            report,
-            revision: 0,
-            client,
-            first_connected: None,
-            has_handed_over: false,
-            blocking,
-            opening,
+            daemon,
+            reporter,
+            read_only_secondary,
+            has_failed: false,
+            close_pause: Duration::ZERO,
+            join_pause: Duration::ZERO,
         }
     }
 
-    /// Pursues each goal, until a handle closes or all are dropped.
-    pub(super) async fn run(mut self, mut closing: mpsc::UnboundedReceiver<Closer>) {
-        let mut reports = self.report.subscribe();
-        let closer = loop {
-            let Report { goal, revision, .. } = reports.borrow().clone();
-            self.revision = revision;
+    /// Pursues each goal until the holder is evicted, a handle ends it, or all handles are dropped.
+    pub(super) async fn run(mut self, mut endings: mpsc::UnboundedReceiver<Ending>) {
+        let ending = loop {
+            let (goal, replaced) = self.reporter.take_goal();
             tokio::select! {
                 biased;
-                closer = closing.recv() => break closer,
-                _ = reports.wait_for(|now| now.revision != revision) => {}
-                never = self.keep(&goal) => match never {},
+                ending = endings.recv() => break ending,
+                () = replaced => {}
+                () = self.pursue_until_evicted(&goal) => return self.reporter.end(Reason::Evicted),
             }
         };
-        self.end();
-        let closed = self.close().await;
-        drop(self);
-        if let Some(closer) = closer {
-            let _cancelled = closer.send(closed);
-        } else if let Err(reason) = closed {
-            warn!(%reason, "a holder was dropped, and its daemon may take writes");
+        self.reporter.end(Reason::Ended);
+        match ending {
+            Some(Ending::Close(caller)) => {
+                // `spawn` promises a first attempt to take the HA socket, even if `close` follows at once.
+                let closed = self.close(!self.has_failed).await;
+                drop(self);
+                let _cancelled = caller.send(closed);
+            }
+            Some(Ending::Detach(caller)) => {
+                // A request that is still in flight could undo the work of the next holder.
+                self.daemon.settle().await;
+                drop(self);
+                let _cancelled = caller.send(());
+            }
+            None => {
+                if let Err(reason) = self.close(false).await {
+                    warn!(%reason, "a holder was dropped, and its daemon may take writes");
+                }
+            }
         }
     }
 
-    /// Pursues `goal` again after each fault, unless that has made it fall back.
-    async fn keep(&mut self, goal: &Goal) -> ! {
+    /// Starts a new pursuit of `goal` after each fault. A fault that makes the goal fall back replaces the goal,
+    /// and `run` then cancels this call.
+    async fn pursue_until_evicted(&mut self, goal: &Goal) {
         let mut attempts = interval(RETRY_INTERVAL);
         attempts.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut is_retry = false;
+        self.close_pause = Duration::ZERO;
+        self.join_pause = Duration::ZERO;
         loop {
-            let Err(reason) = self.pursue(goal, is_retry).await;
+            let mut fault = tokio::select! {
+                biased;
+                () = self.daemon.disconnection() => Reason::Disconnected,
+                Err(reason) = self.pursue(goal) => reason,
+            };
+            self.has_failed = true;
             let state =
-                if self.has_stopped(&reason) { State::Stopped } else { State::MayTakeWrites };
-            self.update(|report| report.fail(state, reason)).await;
-            if self.has_handed_over {
-                pending::<()>().await;
+                if self.daemon.has_stopped(&fault) { State::Stopped } else { State::MayTakeWrites };
+            // An eviction takes a second to recognize, and the previous state must not outlast the fault.
+            if state == State::MayTakeWrites {
+                self.reporter.set_state(state).await;
             }
+            match self.daemon.loss().await {
+                Some(Reason::Evicted) => return,
+                Some(loss) => {
+                    if matches!(fault, Reason::Disconnected) {
+                        fault = loss;
+                    }
+                    // The failures of the daemon's previous run say nothing about the next run.
+                    self.close_pause = Duration::ZERO;
+                    self.join_pause = REJOIN_PAUSE;
+                }
+                None => self.join_pause = self.join_pause.max(REJOIN_PAUSE),
+            }
+            self.reporter.update(|report| report.fail(state, fault)).await;
             attempts.tick().await;
-            is_retry = true;
         }
     }
 
     /// Brings the daemon to `goal`, and holds it there until a fault.
-    async fn pursue(&mut self, goal: &Goal, is_retry: bool) -> Result<!, Reason> {
-        self.reach_daemon().await?;
-        self.set_state(State::MayTakeWrites).await;
-        let client = self.end_role().await?;
-        let session = &mut Session::start(client, self.settings.heartbeat).await?;
-        let delay = self.delay(goal, is_retry);
-        if !delay.is_zero() {
-            timeout(delay, self.hold(session, HaState::None, State::Closed))
-                .await
-                .ok()
-                .transpose()?;
+    async fn pursue(&mut self, goal: &Goal) -> Result<!, Reason> {
+        if self.reporter.may_keep_primary() {
+            let is_primary = self.daemon.is_primary().await?;
+            self.reporter.update(|report| report.decide_keeping(is_primary)).await;
+            if is_primary {
+                let session = &mut self.daemon.start_session().await?;
+                return self.lead(session).await;
+            }
         }
+        self.block_promptly().await?;
+        self.reporter.set_state(State::MayTakeWrites).await;
+        self.daemon.connect().await?;
+        self.end_role().await?;
+        let session = &mut self.daemon.start_session().await?;
         match goal {
             Goal::Closed => self.hold(session, HaState::None, State::Closed).await,
-            Goal::Primary => self.lead(session).await,
+            Goal::Primary => {
+                self.insist(Command::BePrimary).await?;
+                self.insist(Command::Block).await?;
+                self.lead(session).await
+            }
             Goal::Secondary(primary) => self.follow(session, primary).await,
         }
     }
 
-    /// Returns how long the daemon stays closed before it gets the role of `goal`.
-    fn delay(&self, goal: &Goal, is_retry: bool) -> Duration {
-        let connected_for = self.first_connected.map(|at| at.elapsed()).unwrap_or_default();
-        let handover = self.settings.handover.saturating_sub(connected_for);
-        let rejoin = if is_retry { REJOIN_DELAY } else { Duration::ZERO };
-        match goal {
-            Goal::Closed => Duration::ZERO,
-            Goal::Primary => handover,
-            Goal::Secondary(_) if self.settings.read_only_secondary => rejoin,
-            Goal::Secondary(_) => rejoin.max(handover),
-        }
-    }
-
+    /// Opens a daemon that has the role primary, and holds it there.
     async fn lead(&mut self, session: &mut Session) -> Result<!, Reason> {
-        self.set_state(State::MayTakeWrites).await;
-        session.promote(self.settings.node.clone()).await?;
-        self.block_writes().await?;
-        self.allow_writes(session, HaState::Primary).await?;
+        self.open(session, HaState::Primary).await?;
         self.hold(session, HaState::Primary, State::Open).await
     }
 
+    /// Joins a closed daemon to `primary`, and holds it in sync.
     async fn follow(&mut self, session: &mut Session, primary: &Node) -> Result<!, Reason> {
-        if self.settings.read_only_secondary {
-            self.set_state(State::Copying).await;
-        } else {
-            self.allow_writes(session, HaState::None).await?;
+        self.close_pause = Duration::ZERO;
+        loop {
+            if !self.join_pause.is_zero() {
+                let pause = self.join_pause;
+                let closed = self.hold(session, HaState::None, State::Closed);
+                timeout(pause, closed).await.ok().transpose()?;
+            }
+            self.join_pause = (2 * self.join_pause).clamp(REJOIN_PAUSE, LONGEST_PAUSE);
+            if self.read_only_secondary {
+                self.reporter.set_state(State::Copying).await;
+            } else {
+                self.open(session, HaState::None).await?;
+            }
+            match session.join(primary).await {
+                Ok(()) => break,
+                // A refused join leaves no role and no copy to end, so a block is enough to close the daemon.
+                Err(Reason::Failed(error))
+                    if error.kind() == ErrorKind::Refused && !error.may_have_executed() =>
+                {
+                    let reason = Reason::Failed(error);
+                    self.reporter.update(|report| report.last_error = Some(reason)).await;
+                    self.block_promptly().await?;
+                }
+                Err(reason) => return Err(reason),
+            }
         }
-        session.join(self.settings.node.clone(), primary.clone()).await?;
+        self.join_pause = REJOIN_PAUSE;
         self.hold(session, HaState::Secondary, State::InSync).await
     }
 
-    /// Reports `state` for as long as the daemon has `role`, which is checked at each event and heartbeat.
+    /// Reports `state` for as long as the daemon has `role`. At each event and heartbeat, this checks the role,
+    /// and renews read-only mode if `state` needs it.
     async fn hold(
         &mut self,
         session: &mut Session,
@@ -171,156 +205,89 @@ impl Task {
     ) -> Result<!, Reason> {
         let is_read_only = match state {
             State::Open => false,
-            State::InSync => self.settings.read_only_secondary,
+            State::InSync => self.read_only_secondary,
             _ => true,
         };
         loop {
             if is_read_only {
-                self.block_writes().await?;
+                self.daemon.execute(Command::Block).await?;
             }
-            session.confirm(role).await?;
-            self.set_state(state).await;
+            let status = session.confirm(role).await?;
+            self.close_pause = Duration::ZERO;
+            self.reporter.update(|report| report.confirm(state, status.nodes)).await;
             session.next_event(role).await?;
         }
     }
 
-    async fn close(&mut self) -> Result<(), Reason> {
-        self.block_writes().await?;
-        self.end_role().await.map(drop)
+    /// Allows writes, provided that the status shows `role`.
+    async fn open(&mut self, session: &Session, role: HaState) -> Result<(), Reason> {
+        session.confirm(role).await?;
+        self.reporter.set_state(State::MayTakeWrites).await;
+        self.insist(Command::Open).await
     }
 
-    /// Blocks writes. Unless the connection is refused at once, the daemon is no longer known to be stopped.
-    async fn reach_daemon(&mut self) -> Result<(), Reason> {
-        let report = self.report.clone();
-        let mut blocked = pin!(self.block_writes());
+    /// Ends the role and any copy of a read-only daemon, and leaves the daemon read-only.
+    ///
+    /// If earlier pursuits have failed to close the daemon, this waits first.
+    async fn end_role(&mut self) -> Result<(), Reason> {
+        if !self.close_pause.is_zero() {
+            sleep(self.close_pause).await;
+        }
+        self.close_pause = (2 * self.close_pause).clamp(RETRY_INTERVAL, LONGEST_PAUSE);
+        let ended = self.insist(Command::BeNone).await;
+        // Even a command that has failed may have been executed, and may have cleared read-only mode.
+        self.insist(Command::Block).await?;
+        ended
+    }
+
+    /// Blocks writes. If that takes a while, the reported state is too old to trust, and is withdrawn.
+    async fn block_promptly(&mut self) -> Result<(), Reason> {
+        let withdrawal = self.reporter.withdrawal();
+        let mut blocked = pin!(self.insist(Command::Block));
         if let Ok(result) = timeout(RETRY_INTERVAL, &mut blocked).await {
             return result;
         }
-        report.send_if_modified(|report| {
-            let was_stopped = report.state == State::Stopped;
-            if was_stopped {
-                report.state = State::MayTakeWrites;
-            }
-            was_stopped
-        });
+        withdrawal();
         blocked.await
     }
 
-    /// Ends the role and any copy of a read-only daemon, and leaves it read-only.
-    async fn end_role(&mut self) -> Result<Client, Reason> {
-        let client = self.connect().await?;
-        let ended = client.be_none().await;
-        // The command may have been executed even if it has failed.
-        self.block_writes().await?;
-        ended?;
-        Ok(client)
-    }
-
-    /// Returns the client, or a new one if the daemon has gone since. Never takes the HA socket back.
-    async fn connect(&mut self) -> Result<Client, Reason> {
-        let latest = self.client.borrow().clone();
-        match (latest, self.loss()) {
-            (Some(client), None) => return Ok(client),
-            (_, Some(Reason::Evicted)) => return Err(Reason::Evicted),
-            _ => {}
-        }
-        // A client with a schedule tells a quick restart from an eviction. This one never reconnects.
-        let confd = self.settings.confd.clone().reconnect(Reconnect::new().attempts(0));
-        let client = confd.connect().await?;
-        self.client.send_replace(Some(client.clone()));
-        self.first_connected.get_or_insert_with(Instant::now);
-        Ok(client)
-    }
-
-    /// Returns why the latest client has lost its connection, if it has.
-    fn loss(&self) -> Option<Reason> {
-        let client = self.client.borrow().clone()?;
-        match pin!(unconstrained(client.lost())).poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(error) => Some(error.into()),
-            Poll::Pending => None,
+    /// Executes `command`, and repeats it for as long as the daemon refuses it with `BADSTATE`, as a starting
+    /// daemon does.
+    async fn insist(&mut self, command: Command) -> Result<(), Reason> {
+        let mut pause = RETRY_INTERVAL;
+        loop {
+            let refusal = match self.daemon.execute(command).await {
+                Err(Reason::Failed(error)) if error.status() == Some(ErrorCode::BadState) => error,
+                result => return result,
+            };
+            self.reporter.update(|report| report.postpone(Reason::Failed(refusal))).await;
+            // The HA socket ends with this run of the daemon, which cancels the pursuit. A promotion therefore
+            // never reaches a later run.
+            self.daemon.connect().await?;
+            sleep(pause).await;
+            if command != Command::Block {
+                pause = (2 * pause).min(LONGEST_STARTING_PAUSE);
+            }
         }
     }
 
-    /// A refused connection alone proves nothing, since the address may be wrong.
-    fn has_stopped(&self, reason: &Reason) -> bool {
-        matches!(reason, Reason::Failed(error) if error.is_not_listening())
-            && self.loss().is_some_and(|loss| !matches!(loss, Reason::Evicted))
-    }
-
-    async fn block_writes(&mut self) -> Result<(), Reason> {
-        if self.has_handed_over {
+    /// Closes the daemon for the last time. Each step is tried once, and a stopped daemon counts as closed.
+    ///
+    /// A holder whose HA socket has ended only blocks writes, because a successor may have the socket by now.
+    /// With `may_connect`, a holder that has never had the socket takes it.
+    async fn close(&mut self, may_connect: bool) -> Result<(), Reason> {
+        if let Some(Reason::Evicted) = self.daemon.loss().await {
             return Err(Reason::Evicted);
         }
-        let was_evicted = matches!(self.loss(), Some(Reason::Evicted));
-        self.request_read_only().await?;
-        if !self.opening.is_empty() {
-            let _either = self.await_opening().await?;
-            self.request_read_only().await?;
+        match self.daemon.execute(Command::Block).await {
+            Err(reason) if self.daemon.has_stopped(&reason) => return Ok(()),
+            blocked => blocked?,
         }
-        self.has_handed_over = was_evicted;
-        Ok(())
-    }
-
-    async fn request_read_only(&mut self) -> Result<(), Reason> {
-        while self.blocking.try_join_next().is_some() {}
-        let confd = self.settings.confd.clone();
-        let (sender, answer) = oneshot::channel();
-        self.blocking.spawn(async move { drop(sender.send(confd.set_read_only(true).await)) });
-        Ok(answer.await.map_err(|_| Reason::Ended)??)
-    }
-
-    /// Confirms `role` last, since the request needs no HA socket and would succeed after an eviction.
-    async fn allow_writes(&mut self, session: &Session, role: HaState) -> Result<(), Reason> {
-        let earlier = async { while self.blocking.join_next().await.is_some() {} };
-        timeout(patience(self.settings.heartbeat), earlier)
-            .await
-            .map_err(|_| Reason::Unresponsive)?;
-        session.confirm(role).await?;
-        self.set_state(State::MayTakeWrites).await;
-        let confd = self.settings.confd.clone().call_timeout(None);
-        self.opening.spawn(async move { confd.set_read_only(false).await });
-        Ok(self.await_opening().await??)
-    }
-
-    /// Returns the outcome of the request to allow writes. Fails if that is still in flight.
-    async fn await_opening(&mut self) -> Result<Result<(), Error>, Reason> {
-        let answer = timeout(patience(self.settings.heartbeat), self.opening.join_next()).await;
-        answer.map_err(|_| Reason::Unresponsive)?.and_then(Result::ok).ok_or(Reason::Ended)
-    }
-
-    async fn set_state(&self, state: State) {
-        self.update(|report| report.set_state(state)).await;
-    }
-
-    /// Changes the report. Never returns once the goal has been replaced, so that its pursuit goes no further.
-    async fn update(&self, change: impl FnOnce(&mut Report)) {
-        let mut is_current = false;
-        self.report.send_if_modified(|report| {
-            let before = report.to_string();
-            if report.revision == self.revision {
-                change(report);
-            }
-            is_current = report.revision == self.revision;
-            report.to_string() != before
-        });
-        if !is_current {
-            pending::<()>().await;
+        if may_connect && !self.daemon.has_connected() {
+            self.daemon.connect().await?;
         }
-    }
-
-    fn end(&self) {
-        self.report.send_if_modified(|report| {
-            let is_running = !report.has_ended();
-            report.fail(State::MayTakeWrites, Reason::Ended);
-            is_running
-        });
-    }
-}
-
-/// Also runs when the runtime shuts down.
-impl Drop for Task {
-    fn drop(&mut self) {
-        self.end();
-        self.client.send_replace(None);
+        let ended = self.daemon.execute(Command::BeNone).await;
+        self.daemon.execute(Command::Block).await?;
+        ended
     }
 }

@@ -51,8 +51,7 @@ pub(crate) async fn roles(endpoint: &str, n: u64) -> Outcome<Value> {
 
 /// Like [`roles`], with a holder, which confirms each step.
 pub(crate) async fn holder(endpoint: &str, n: u64) -> Outcome<Value> {
-    let builder = Holder::builder(builder(endpoint).token("token"), "n1");
-    let mut holder = builder.handover(Duration::ZERO).spawn();
+    let mut holder = Holder::spawn(builder(endpoint).token("token"), "n1");
     holder.wait_for(Report::is_at_goal).await?;
     let mut meter = Meter::new();
     meter.start();
