@@ -18,6 +18,7 @@
 //! # let mut fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await?;
 //! # let address = fake.tcp_addr().ok_or("no TCP listener")?.to_string();
 //! let daemon = Client::builder().tcp(address).token("secret");
+//! # let daemon = daemon.trust_any_listener(true);
 //! let mut confd = Holder::spawn(daemon, "n1");
 //! confd.set_goal(Goal::Primary);
 //! assert_eq!(confd.wait_for(Report::is_at_goal).await?.state, State::Open);
