@@ -1,14 +1,13 @@
-//! A start refuses a daemon that the agent cannot keep strict or closed, and a resource of the previous
-//! release goes on beside one. The agent is called by hand.
+//! A start refuses a daemon that the agent cannot keep strict or closed, and such a daemon goes on if it
+//! is primary already. The agent is called by hand.
 
 use quorate_fixtures::live::available;
 
 use crate::cluster::wait_until;
 use crate::default_socket::{
-    Agent, ISOLATED, NODE, ON_SOCKET, RUN_DIRECTORY, configure, end_all, start_proxy,
+    Agent, ISOLATED, NODE, ON_SOCKET, RUN_DIRECTORY, SOCKET, configure, end_all, start_proxy,
     start_service, try_each,
 };
-use crate::endpoints::{RELEASED, install_released_agent, upgrade};
 use crate::lab;
 
 const STRICT: Agent<'_> = Agent("mode=roles northbound_ports=2022 durability=strict");
@@ -25,19 +24,19 @@ const HOST_NETWORK: &str = "give it the host's network";
 #[test]
 fn agent_starts_only_what_it_can_guard() {
     if available(&["corosync", "pacemakerd", "nft", "perl"]) {
-        lab::run_inside("conditions::agent_starts_only_what_it_can_guard", true, || {
+        lab::run_inside("conditions::agent_starts_only_what_it_can_guard", false, || {
             let situations: [fn(); _] = [
                 daemon_with_older_settings_is_refused,
                 daemon_with_older_settings_is_refused_behind_a_proxy,
-                daemon_with_older_settings_goes_on_after_an_upgrade,
+                daemon_with_older_settings_goes_on_if_it_is_primary,
                 start_command_that_turns_ticks_on_is_refused,
                 daemon_in_another_network_is_refused,
                 daemon_in_another_network_is_refused_behind_dnat,
-                daemon_in_another_network_goes_on_after_an_upgrade,
-                port_that_the_previous_release_has_seen_outlasts_a_reboot,
+                daemon_in_another_network_goes_on_if_it_is_primary,
+                unlisted_port_outlasts_a_reboot,
                 unlisted_port_is_closed_when_the_start_returns,
-                other_port_of_a_proxy_is_opened_by_an_upgrade,
-                ha_port_from_the_daemons_environment_is_opened_by_an_upgrade,
+                other_port_of_a_proxy_stays_open,
+                ha_port_from_the_daemons_environment_stays_open,
                 unit_that_does_not_close_the_node_is_refused,
                 enabled_unit_is_refused_if_the_agent_starts_the_daemon,
             ];
@@ -57,9 +56,14 @@ fn assert_refuses(agent: Agent<'_>, remedy: &str) {
     agent.assert_returns("stop", 0);
 }
 
+/// The daemon is made primary by hand, and the agent adopts it.
 #[track_caller]
 fn assert_goes_on_and_warns(agent: Agent<'_>, remedy: &str) {
-    upgrade(agent);
+    NODE.sh(&format!(
+        "if [ -S {SOCKET} ]; then at='--unix {SOCKET}'; else at='--addr 127.0.0.1:4569'; fi
+        quorate confd $at --token-file /etc/confd.token be-primary n1"
+    ));
+    Agent(&format!("{} CRM_meta_interval=10000", agent.0)).assert_returns("monitor", 8);
     wait_until(remedy, || agent.call("inspect").1.contains(remedy));
     agent.assert_returns("demote", 0);
     agent.assert_returns("promote", 0);
@@ -102,7 +106,7 @@ fn assert_needs_one_restart(agent: Agent<'_>) {
     agent.start_as_primary();
 }
 
-fn daemon_with_older_settings_goes_on_after_an_upgrade() {
+fn daemon_with_older_settings_goes_on_if_it_is_primary() {
     turn_ticks_off_in_the_file();
     assert_goes_on_and_warns(STRICT, RESTART);
 }
@@ -150,7 +154,7 @@ fn daemon_in_another_network_is_refused_behind_dnat() {
     assert_refuses(Agent(&parameters), HOST_NETWORK);
 }
 
-fn daemon_in_another_network_goes_on_after_an_upgrade() {
+fn daemon_in_another_network_goes_on_if_it_is_primary() {
     start_isolated_service();
     assert_goes_on_and_warns(NORMAL, HOST_NETWORK);
 }
@@ -172,7 +176,7 @@ fn unlisted_port_is_closed_when_the_start_returns() {
     assert_eq!(blocked([2022, 2023]), [true, true]);
 }
 
-fn port_that_the_previous_release_has_seen_outlasts_a_reboot() {
+fn unlisted_port_outlasts_a_reboot() {
     start_service_at_port_2023();
     assert_goes_on_and_warns(NORMAL, "2023/tcp: add that to northbound_ports");
     end_all();
@@ -180,16 +184,10 @@ fn port_that_the_previous_release_has_seen_outlasts_a_reboot() {
     assert_eq!(blocked([2022, 2023]), [true, true]);
 }
 
-/// The previous release blocks `port` on a closed node. This agent does not, also after a reboot.
+/// A closed node does not block `port`, also after a reboot.
 #[track_caller]
-fn assert_is_opened_by_an_upgrade(port: u16) {
-    install_released_agent();
-    NORMAL.start_program_as_primary(RELEASED);
-    assert_eq!(NORMAL.call_program(RELEASED, "demote").0, 0);
-    wait_until("the previous release blocks the port", || blocked([port]) == [true]);
-
-    Agent(&format!("{} CRM_meta_interval=10000", NORMAL.0)).assert_returns("monitor", 0);
-    wait_until("the port is open", || blocked([2022, port]) == [true, false]);
+fn assert_stays_open(port: u16) {
+    NORMAL.start_as_primary();
     for _ in 0..2 {
         NORMAL.assert_returns("stop", 0);
         assert_eq!(blocked([2022, port]), [true, false]);
@@ -200,17 +198,17 @@ fn assert_is_opened_by_an_upgrade(port: u16) {
 }
 
 /// The proxy has the default port, and the port 22.
-fn other_port_of_a_proxy_is_opened_by_an_upgrade() {
+fn other_port_of_a_proxy_stays_open() {
     NODE.sh("NCS_IPC_PORT=4600 /opt/nso/bin/ncs -c /opt/nso/ncs.conf");
     start_proxy("root", &[4569, 22], r#"IO::Socket::INET->new("127.0.0.1:4600")"#);
-    assert_is_opened_by_an_upgrade(22);
+    assert_stays_open(22);
 }
 
-fn ha_port_from_the_daemons_environment_is_opened_by_an_upgrade() {
+fn ha_port_from_the_daemons_environment_stays_open() {
     configure(&format!("{WITHOUT_TICKS}<ha><port>${{HA_PORT:-4570}}</port></ha>"));
     NODE.sh("HA_PORT=4580 /opt/nso/bin/ncs -c /opt/nso/ncs.conf");
     assert_refuses(STRICT, "ha_port=4580");
-    assert_is_opened_by_an_upgrade(4580);
+    assert_stays_open(4580);
 }
 
 fn install_unit() {
@@ -231,6 +229,7 @@ fn enabled_unit_is_refused_if_the_agent_starts_the_daemon() {
     let agent = Agent("northbound_ports=2022");
     install_unit();
     NODE.sh(&format!("mkdir -p {WANTS}; ln -s {UNIT} {WANTS}"));
+    start_service("root");
     assert_goes_on_and_warns(agent, "systemctl disable ncs");
     assert_refuses(agent, "systemctl disable ncs");
     NODE.sh(&format!("rm {WANTS}/ncs.service"));

@@ -1,5 +1,5 @@
 //! Each way to run the daemon and to name its endpoint: a stranger gets nothing there, and a resource
-//! of the previous release goes on. The agent is called by hand.
+//! of the released agent goes on. The agent is called by hand.
 
 use std::fs;
 
@@ -8,13 +8,13 @@ use quorate_fixtures::live::available;
 use crate::cluster::wait_until;
 use crate::conventions::AGENT;
 use crate::default_socket::{
-    Agent, NODE, ON_SOCKET, OWNER, RUN_DIRECTORY, SOCKET, as_user, assert_listener_is_untouched,
+    Agent, NODE, OWNER, RUN_DIRECTORY, SOCKET, as_user, assert_listener_is_untouched,
     assert_nothing_was_received, configure, end_all, listen_at_path, listen_at_port,
     redirect_port_4600, start_proxy, start_service, try_each,
 };
 use crate::lab;
 
-pub(crate) const RELEASED: &str = "/opt/released/nso";
+const RELEASED: &str = "/opt/released/nso";
 
 /// A daemon of [`OWNER`], and its resource.
 #[derive(Clone, Copy, Debug)]
@@ -26,8 +26,6 @@ struct SetUp {
     place: Place,
     /// Runs at each boot.
     boot: fn(),
-    /// The parameter that a resource of the previous release needs before its next stop.
-    step: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +35,7 @@ enum Place {
 }
 
 const DEFAULT: SetUp =
-    SetUp { parameters: "", settings: "", place: Place::Port(4569), boot: || {}, step: None };
+    SetUp { parameters: "", settings: "", place: Place::Port(4569), boot: || {} };
 
 const SERVICE: SetUp =
     SetUp { parameters: "mode=roles read_only=true", boot: || start_service(OWNER), ..DEFAULT };
@@ -77,10 +75,26 @@ const SET_UPS: [SetUp; 8] = [
 
 /// The installation does not show who listens.
 const OBSCURE_SET_UPS: [SetUp; 4] = [
-    SetUp { boot: start_service_with_a_relative_database, ..SERVICE },
-    SetUp { boot: start_service_with_a_shared_database, step: Some("ipc_users=daemon"), ..SERVICE },
-    SetUp { boot: start_service_behind_a_proxy, step: Some("ipc_users=5"), ..SERVICE_WITH_ADDR },
-    SetUp { boot: start_service_behind_dnat, step: Some("ipc_users=any"), ..SERVICE_WITH_ADDR },
+    SetUp {
+        parameters: "mode=roles read_only=true user=daemon",
+        boot: start_service_with_a_relative_database,
+        ..DEFAULT
+    },
+    SetUp {
+        parameters: "mode=roles read_only=true ipc_users=daemon",
+        boot: start_service_with_a_shared_database,
+        ..DEFAULT
+    },
+    SetUp {
+        parameters: "mode=roles read_only=true addr=127.0.0.1:4600 ipc_users=5",
+        boot: start_service_behind_a_proxy,
+        ..SERVICE_WITH_ADDR
+    },
+    SetUp {
+        parameters: "mode=roles read_only=true addr=127.0.0.1:4600 ipc_users=any",
+        boot: start_service_behind_dnat,
+        ..SERVICE_WITH_ADDR
+    },
 ];
 
 #[test]
@@ -93,25 +107,11 @@ fn stranger_gets_nothing_in_any_set_up() {
 }
 
 #[test]
-fn resource_of_the_previous_release_goes_on_in_any_set_up() {
+fn resource_of_the_released_agent_goes_on_in_any_set_up() {
     if available(&["corosync", "pacemakerd", "nft", "perl"]) {
-        let test = "endpoints::resource_of_the_previous_release_goes_on_in_any_set_up";
+        let test = "endpoints::resource_of_the_released_agent_goes_on_in_any_set_up";
         let set_ups = SET_UPS.into_iter().chain(OBSCURE_SET_UPS);
         lab::run_inside(test, true, || try_each(set_ups, survives_an_upgrade));
-    }
-}
-
-#[test]
-fn upgrade_trusts_no_user_that_never_listened() {
-    if available(&["corosync", "pacemakerd", "nft", "perl"]) {
-        lab::run_inside("endpoints::upgrade_trusts_no_user_that_never_listened", true, || {
-            let situations: [fn(); _] = [
-                owner_of_the_path_gets_nothing,
-                owner_of_the_path_is_named_until_the_directory_changes_hands,
-                creator_of_a_file_in_the_database_gets_nothing,
-            ];
-            try_each(situations, |situation| situation());
-        });
     }
 }
 
@@ -195,7 +195,7 @@ fn assert_stranger_is_refused_after_a_crash(place: Place) {
     });
 }
 
-pub(crate) fn install_released_agent() {
+fn install_released_agent() {
     let disk = NODE.dir().join("disk");
     if fs::create_dir(disk.join("opt/released")).is_ok() {
         fs::copy(lab::released_agent(), disk.join("opt/released/nso")).expect("it was built");
@@ -206,73 +206,25 @@ pub(crate) fn install_released_agent() {
 fn survives_an_upgrade(set_up: SetUp) {
     install_released_agent();
     set_up.install();
-    let before = Agent(set_up.parameters);
-    let parameters = format!("{} {}", set_up.parameters, set_up.step.unwrap_or_default());
-    let after = Agent(&parameters);
+    let agent = Agent(set_up.parameters);
 
-    before.start_program_as_primary(RELEASED);
-    let daemon = NODE.sh("pidof ncs");
-    Agent(&format!("{} CRM_meta_interval=10000", before.0)).assert_returns("monitor", 8);
-    NODE.sh(&format!("[ /proc/$(supervisor-pid)/exe -ef {AGENT} ]"));
-    assert_eq!(before.call("inspect").1.contains("ipc_users"), set_up.step.is_some());
-    after.assert_returns("reload-agent", 0);
-    assert!(!after.call("inspect").1.contains("ipc_users"));
-    assert_eq!(NODE.sh("pidof ncs"), daemon);
-    after.assert_returns("demote", 0);
-    after.assert_returns("stop", 0);
-    after.start_as_primary();
-    after.assert_returns("stop", 0);
-
-    before.start_program_as_primary(RELEASED);
-    before.assert_returns("stop", 0);
-    after.assert_returns("monitor", 7);
-
-    before.start_program_as_primary(RELEASED);
-    set_up.reboot();
-    after.assert_returns("monitor", 7);
-    after.start_as_primary();
-}
-
-/// The previous release starts a primary, and the new agent takes it over.
-pub(crate) fn upgrade(agent: Agent<'_>) {
-    install_released_agent();
     agent.start_program_as_primary(RELEASED);
+    let daemon = NODE.sh("pidof ncs");
     Agent(&format!("{} CRM_meta_interval=10000", agent.0)).assert_returns("monitor", 8);
-}
-
-fn upgrade_in_the_directory_of_a_stranger() -> Agent<'static> {
-    AT_THE_SOCKET.install();
-    NODE.sh("chown nobody /tmp/nso");
-    let agent = Agent(AT_THE_SOCKET.parameters);
-    upgrade(agent);
-    agent
-}
-
-fn owner_of_the_path_gets_nothing() {
-    upgrade_in_the_directory_of_a_stranger();
-    assert_stranger_is_refused_after_a_crash(Place::Path(SOCKET));
-}
-
-fn owner_of_the_path_is_named_until_the_directory_changes_hands() {
-    let agent = upgrade_in_the_directory_of_a_stranger();
-    let (_, warning) = agent.call("inspect");
-    assert!(warning.contains("uid 65534 owns /tmp/nso "), "{warning}");
-    NODE.sh(&format!("chown {OWNER} /tmp/nso"));
-    let (_, warning) = agent.call("inspect");
-    assert!(!warning.contains("65534"), "{warning}");
-
-    NODE.sh("chown nobody /tmp/nso");
+    NODE.sh(&format!("[ /proc/$(supervisor-pid)/exe -ef {AGENT} ]"));
+    assert_eq!(agent.call("inspect"), agent.call_program(RELEASED, "inspect"));
+    assert_eq!(NODE.sh("pidof ncs"), daemon);
+    agent.assert_returns("demote", 0);
     agent.assert_returns("stop", 0);
-    let (status, reason) = agent.call("start");
-    let is_explained = reason.contains("give that directory to the daemon's user");
-    assert_eq!((status, is_explained), (1, true), "{reason}");
-}
+    agent.start_as_primary();
+    agent.assert_returns("stop", 0);
 
-/// The previous release took that user for the daemon's, which is root.
-fn creator_of_a_file_in_the_database_gets_nothing() {
-    configure(ON_SOCKET);
-    NODE.sh(&format!("chmod 777 /opt/nso/cdb; {} touch /opt/nso/cdb/0", as_user("nobody")));
-    start_service("root");
-    upgrade(Agent(SERVICE.parameters));
-    assert_stranger_is_refused_after_a_crash(Place::Path(SOCKET));
+    agent.start_program_as_primary(RELEASED);
+    agent.assert_returns("stop", 0);
+    agent.assert_returns("monitor", 7);
+
+    agent.start_program_as_primary(RELEASED);
+    set_up.reboot();
+    agent.assert_returns("monitor", 7);
+    agent.start_as_primary();
 }

@@ -120,11 +120,11 @@ mod tests {
         }
     }
 
-    /// An upgrade leaves such a file behind.
     #[test]
-    fn record_of_a_checked_daemon_opens() {
-        let record = r#"{"processes":[{"pid":812,"started":1507}],"ha_port":4570}"#;
-        let checked: Checked = serde_json::from_str(record).unwrap();
+    fn released_record_of_a_checked_daemon_opens_whole() {
+        let record = crate::released::released("35588e6d", "beside/checked-daemon");
+        let checked: Checked = serde_json::from_str(&record).unwrap();
+        assert_eq!((checked.processes.len(), checked.ha_port), (1, 4570));
         assert_eq!(serde_json::to_string(&checked).unwrap(), record);
     }
 

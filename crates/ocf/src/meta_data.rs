@@ -153,8 +153,8 @@ mod tests {
     #[test]
     fn released_parameters_and_actions_remain() {
         for (flavour, released) in [
-            (Flavour::Confd, include_str!("released/1e0ff8ab/confd.xml")),
-            (Flavour::Nso, include_str!("released/1e0ff8ab/nso.xml")),
+            (Flavour::Confd, include_str!("released/35588e6d/confd.xml")),
+            (Flavour::Nso, include_str!("released/35588e6d/nso.xml")),
         ] {
             let (now, mut lost) = (facts(&meta_data(flavour)), facts(released));
             lost.retain(|fact| !now.contains(fact));

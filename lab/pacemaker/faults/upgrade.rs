@@ -35,34 +35,6 @@ fn follow(trial: &Trial<'_>, text: &str) {
     trial.primary().sh(&commands(PROCEDURES, text).replace("confd", "app"));
 }
 
-/// The changelog's steps before the installation. Setting `ipc_users` must not restart a daemon.
-fn prepare(trial: &Trial<'_>) {
-    let daemons = || {
-        let nodes = trial.cluster.nodes.iter();
-        Vec::from_iter(nodes.map(|node| node.sh(&format!("pidof {}", confd::CONFD))))
-    };
-    let before = daemons();
-    for node in &trial.cluster.nodes {
-        let parameters =
-            "token_file=/etc/confd.token bootstrap=n1 northbound_ports=2022 durability=normal";
-        let report = node.sh(&format!("/opt/agent-under-test installation confd {parameters}"));
-        let users = report.lines().find(|line| line.starts_with("IPC users"));
-        assert!(users.is_some_and(|users| users.starts_with("IPC users: 0 ")), "{report}");
-    }
-    trial.order(&[
-        "crm_resource",
-        "--resource",
-        "app",
-        "--set-parameter",
-        "ipc_users",
-        "--parameter-value",
-        "daemon",
-    ]);
-    trial.order(&["crm_resource", "--wait"]);
-    trial.wait_until_healthy();
-    assert_eq!(daemons(), before);
-}
-
 /// The procedure, with the primary in the middle.
 fn in_place(trial: &Trial<'_>) {
     let (primary, [first, last]) = (trial.primary(), trial.secondaries());
@@ -80,7 +52,6 @@ fn choose_strict(trial: &Trial<'_>) {
 }
 
 pub(super) fn then_strict(trial: &Trial<'_>) -> Vec<Hit> {
-    prepare(trial);
     in_place(trial);
     assert_durability(trial, false);
     choose_strict(trial);

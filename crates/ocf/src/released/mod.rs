@@ -23,9 +23,12 @@
 //! `1a910f1a` ran on one node. `run` has only its new files: NSO has listened at the default socket with
 //! uid 1, and then on TCP, beside a stranger with uid 65534.
 //!
-//! `1e0ff8ab` is the previous release, with what scripts read: the help, the meta-data, and the status of
-//! a primary. `run` and `beside` are those of that primary in a pause. It has strict durability and a
-//! port that is not listed, and was probed after `max_files` had been set.
+//! In `1e0ff8ab`, `run` and `beside` are those of a paused primary. It has strict durability and a port
+//! that is not listed, and was probed after `max_files` had been set.
+//!
+//! `35588e6d` is 0.3.0, with what scripts read: the help, the meta-data, and the status of a primary.
+//! `state` and `beside` have only its new files. They are those of an NSO with uid 4569, strict
+//! durability, and a port that is not listed.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -358,14 +361,22 @@ fn the_parameters_in_effect_and_those_of_a_probe_are_read_and_written_alike() {
 
 #[test]
 fn the_ports_that_are_not_listed_open_whole() {
-    // The file that outlasts a reboot has the same format.
-    for place in ["quorate-app:unlisted-ports", "unlisted-ports"] {
-        let root = copy("1e0ff8ab", &[("beside/unlisted-ports", place)]);
+    for (release, sample, place) in [
+        ("1e0ff8ab", "beside/unlisted-ports", "quorate-app:unlisted-ports"),
+        ("35588e6d", "state/unlisted-ports", "unlisted-ports"),
+    ] {
+        let root = copy(release, &[(sample, place)]);
         let store = Store::at(root.path().to_owned());
         let ports = Unlisted::new(&root.path().join("quorate-app"), store).remembered();
         assert!(ports.has(Protocol::Tcp, 2022));
-        assert_eq!(json!(ports), parse(&released("1e0ff8ab", "beside/unlisted-ports")));
+        assert_eq!(json!(ports), parse(&released(release, sample)));
     }
+}
+
+#[test]
+fn the_owner_of_the_database_opens_whole() {
+    let store = Store::at(Path::new(FILES).join("35588e6d/state"));
+    assert_eq!([4569, 0, 456].map(|uid| store.shows_owner(uid)), [true, false, false]);
 }
 
 /// An NSO that `start_command` starts as uid 1, and that may listen at the default socket or at `port`.
@@ -433,7 +444,7 @@ async fn the_commands_remain() {
         let usages = lines.filter_map(|line| line.split("  ").next());
         usages.filter(|usage| !usage.is_empty()).map(str::to_owned).collect()
     };
-    let before = usages(&released("1e0ff8ab", "help"));
+    let before = usages(&released("35588e6d", "help"));
     let now = usages(crate::operator::HELP);
     assert_eq!(before.len(), 9);
     for usage in before {

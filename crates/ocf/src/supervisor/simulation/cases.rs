@@ -543,7 +543,7 @@ fn the_status_is_available_as_json() {
         assert_eq!(status.pointer(pointer).unwrap().to_string(), value, "{text}");
     }
     let released: serde_json::Map<_, _> =
-        serde_json::from_str(&crate::released::released("1e0ff8ab", "status.json")).unwrap();
+        serde_json::from_str(&crate::released::released("35588e6d", "status.json")).unwrap();
     // The command adds the notes to what the supervisor says.
     let missing = released.keys().filter(|key| status.get(key).is_none());
     let mut missing: Vec<_> = missing.collect();

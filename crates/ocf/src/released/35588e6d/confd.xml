@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="confd" version="0.2.0">
+<resource-agent name="confd" version="0.3.0">
 <version>1.1</version>
 <longdesc lang="en">Makes one ConfD (by Tail-f, now Cisco) of a cluster the primary and the others its secondaries, by ConfD's HA control. A promotable clone: set promotable=true, notify=true and interleave=true. Pacemaker decides who is primary; the agent allows only an in-sync node, and blocks client access to a daemon whose writes would be lost. It needs fencing, and corosync.</longdesc>
 <shortdesc lang="en">primary and secondary ConfD with replicated data</shortdesc>
@@ -180,6 +180,12 @@
 <parameter name="unix" reloadable="0">
 <longdesc lang="en">A path that is used in place of addr. Defaults to NSO's ncs-local-ipc.</longdesc>
 <shortdesc lang="en">the daemon's local IPC socket</shortdesc>
+<content type="string">
+</content>
+</parameter>
+<parameter name="ipc_users" reloadable="1">
+<longdesc lang="en">Names or uids, separated by spaces, such as that of a proxy. The token goes only to them, to root and to the daemon's user. The value any turns that check off at a TCP port, as DNAT needs: any local user who can listen there then gets the token.</longdesc>
+<shortdesc lang="en">further users that may listen at the IPC endpoint</shortdesc>
 <content type="string">
 </content>
 </parameter>
