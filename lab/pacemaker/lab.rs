@@ -5,29 +5,43 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
+use tempfile::NamedTempFile;
+
 /// In the environment: the directory of the lab, for those inside.
 const LAB: &str = "QUORATE_LAB";
 
 /// In the environment: the agent that upgrades start from.
 const RELEASED_AGENT: &str = "QUORATE_RELEASED_AGENT";
 
+/// In the environment: a file to which the test writes its name once it has passed inside. A test
+/// program also succeeds if no test has the name that it is given.
+const RECEIPT: &str = "QUORATE_LAB_RECEIPT";
+
 /// Runs `body` in a lab: calls this program again for the test, which then finds itself inside.
 pub(crate) fn run_inside(test: &str, needs_released_agent: bool, body: impl FnOnce()) {
     if std::env::var_os(LAB).is_some() {
-        return body();
+        body();
+        if let Some(receipt) = std::env::var_os(RECEIPT) {
+            fs::write(receipt, test).expect("the caller has made this file");
+        }
+        return;
     }
     static ONE_LAB_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = ONE_LAB_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let programs = std::env::var_os("QUORATE_PROGRAMS").map_or_else(build_programs, PathBuf::from);
     let must_build = needs_released_agent && std::env::var_os(RELEASED_AGENT).is_none();
     let program = std::env::current_exe().expect("this program has a path");
+    let receipt = NamedTempFile::new_in(env!("CARGO_TARGET_TMPDIR")).expect("cargo has made it");
     let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/pacemaker/rig/enter"))
         .arg(program)
         .args(["--exact", test, "--nocapture"])
         .env("QUORATE_PROGRAMS", programs)
+        .env(RECEIPT, receipt.path())
         .envs(must_build.then(|| (RELEASED_AGENT, build_released_agent())))
         .status();
     assert!(status.expect("there is a bash").success(), "{test} failed in the lab; see above");
+    let passed = fs::read_to_string(&receipt).expect("it was just made");
+    assert_eq!(passed, test, "no test of this name has run in the lab");
 }
 
 /// Builds the workspace's binaries, which `--test pacemaker` does not, and returns their directory.
