@@ -10,7 +10,7 @@ use quorate_tests::host::can_switch_users;
 use quorate_tests::live::{Node, has_corosync, skip_unless};
 use quorate_tests::runtime::{Background, current_thread, multi_thread, paused, run_on};
 use quorate_tests::testbed::{Setup, THREE};
-use quorate_tests::victim::{Victim, is_victim};
+use quorate_tests::victim::{Victim, is_victim, report_step};
 use rustix::process::Uid;
 use rustix::thread::{CapabilitySet, capabilities, set_capabilities, set_thread_res_uid};
 use tokio::time::{sleep, timeout};
@@ -144,7 +144,9 @@ fn a_dropped_runtime_leaves_no_connection_of_a_watch() {
     skip_unless!(has_corosync());
     let node = Node::start(&live::Config::single(QbIpcType::Shm));
     let body = "votequorum::watch_connections::child_body_drops_runtimes_with_watches";
-    assert_eq!(Victim::start(node.namespace(), body).wait(), Some(0));
+    let mut child = Victim::start(node.namespace(), body);
+    child.wait_for_steps(1);
+    assert_eq!(child.wait(), Some(0));
 }
 
 #[test]
@@ -161,4 +163,5 @@ fn child_body_drops_runtimes_with_watches() {
         let maps = fs::read_to_string("/proc/self/maps").unwrap();
         assert!(!maps.contains("/qb-"), "round {round}: {maps}");
     }
+    report_step();
 }
