@@ -54,9 +54,8 @@ impl Agent {
     pub(crate) async fn run(&self, action: &str) -> Result<Outcome, Error> {
         let directory = &self.environment.run_directory;
         fs::create_dir_all(directory).map_err(Error::file(directory))?;
-        self.daemon.inherit_listener().await;
         if self.has(Mark::Paused) {
-            // An older agent may have begun the pause.
+            // `pause` records nothing if it cannot learn the name of the node.
             self.warn(self.store.record_pause(&self.environment.node));
         }
         match action {

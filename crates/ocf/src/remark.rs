@@ -3,7 +3,7 @@
 //! The supervisor checks them in a process of its own, which reads the files as they are now and
 //! can be slow without holding anything up.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use corosync_cmap::Client;
@@ -44,35 +44,6 @@ pub(crate) async fn inspect_in_child(
     Ok(Some(remark).filter(|remark| !remark.is_empty()))
 }
 
-/// What a resource of the previous release relies on, and loses with its next stop.
-pub(crate) enum Reprieve {
-    /// The port shows no user.
-    AnyListener,
-    Listener(u32),
-    /// With the part of the socket's path that it owns.
-    PathOwner(u32, PathBuf),
-}
-
-impl Reprieve {
-    fn warning(self) -> String {
-        match self {
-            Self::AnyListener => String::from(
-                "no user is found behind the IPC port, so the next start will fail: behind DNAT, \
-                 set ipc_users=any",
-            ),
-            Self::Listener(uid) => format!(
-                "uid {uid} holds the IPC endpoint, and is trusted only until the next stop: \
-                 add it to ipc_users"
-            ),
-            Self::PathOwner(uid, path) => format!(
-                "uid {uid} owns {} on the IPC socket's path, so the next start will fail: give it to \
-                 the daemon's user, or add the uid to ipc_users if it may have the token",
-                path.display()
-            ),
-        }
-    }
-}
-
 /// Everything that is wrong.
 pub(crate) async fn inspect(
     environment: Environment,
@@ -83,9 +54,6 @@ pub(crate) async fn inspect(
     let mut remarks = Vec::from_iter(durability::warning(&daemon.parameters));
     if !remarks.is_empty() {
         remarks.extend(obstacles_to_a_start().await);
-    }
-    if let Some(endpoint) = daemon.orders.candidates().first() {
-        remarks.extend(daemon.orders.users.reprieve(endpoint).await.map(Reprieve::warning));
     }
     remarks.extend(hidden_sockets());
     if let Err(error) = daemon.check_conditions().await {

@@ -2,7 +2,6 @@
 
 mod endpoint;
 mod guess;
-mod inherited;
 mod launcher;
 mod marks;
 mod orders;
@@ -26,7 +25,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::endpoint::{CONNECT_LIMIT, Recorded};
 use self::guess::Guess;
-use self::inherited::Inherited;
 pub(crate) use self::marks::{Mark, Marks, Note};
 pub(crate) use self::orders::{Orders, token};
 pub(crate) use self::probe::stalled_peers;
@@ -77,12 +75,9 @@ impl Daemon {
     pub(crate) fn new(mut parameters: Parameters, environment: &Environment, log: &Log) -> Self {
         let Environment { resource, node, run_directory, .. } = environment.clone();
         // A running daemon stays where it was started, whatever its configuration says by now.
-        // Older agents, which leave `start.out`, always told it the default port.
         let port = parameters.flavour.port();
         let started = read_json::<Vec<Recorded>>(&run_directory.join("endpoints"));
         let started = started.map(|all| all.into_iter().filter_map(|it| it.parse(port)).collect());
-        let default = || vec![Endpoint::localhost(port)];
-        let started = started.or_else(|| run_directory.join("start.out").exists().then(default));
         if let Some(endpoints) = started.filter(|_| !parameters.has_endpoint) {
             parameters.installation.restore_endpoints(endpoints);
         }
@@ -119,14 +114,6 @@ impl Daemon {
     /// Looks the daemon's users up in the background. Nothing waits for that.
     pub(crate) fn prefetch_users(&self) {
         tokio::spawn(self.orders.users.clone().prefetch());
-    }
-
-    /// Keeps the listener of a resource that the previous release has started. Every action calls
-    /// this first.
-    pub(crate) async fn inherit_listener(&self) {
-        if let Some(endpoint) = self.orders.candidates().first() {
-            Inherited::record(&self.run_directory, endpoint).await;
-        }
     }
 
     /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case

@@ -52,13 +52,6 @@ impl Unlisted {
             return Ok(Some(Ports::default()));
         };
         let daemon = recorded_process(&self.run_directory);
-        if let Some(other) = daemon.filter(|listener| !program::is_daemon(*listener))
-            && !other.words().is_empty()
-            && other.is_running()?
-        {
-            // The previous release may have remembered the ports of a proxy.
-            return Ok(Some(Ports::default()));
-        }
         let Some(internal) = internal_ports(parameters, daemon) else { return Ok(None) };
         if internal.iter().any(|port| known.has(Protocol::Tcp, *port)) {
             return Ok(Some(Ports::default()));
@@ -246,21 +239,6 @@ mod tests {
         fs::remove_file(directory.path().join("state")).unwrap();
         unlisted.update(&parameters).unwrap();
         assert!(unlisted.store.unlisted_ports().has(Protocol::Tcp, port));
-    }
-
-    #[test]
-    fn ports_of_a_proxy_are_forgotten_once_it_is_seen() {
-        let directory = tempfile::tempdir().unwrap();
-        let parameters = configure(directory.path(), "", &[("northbound_ports", "830")]);
-        let unlisted = resource(directory.path());
-        let ended = Running::new("ncs", &[], &[]).process;
-        let proxy = Running::new("socat", &[], &[]);
-        files::write_json(&unlisted.path(), &"22".parse::<Ports>().unwrap()).unwrap();
-        for (listener, is_kept) in [(ended, true), (proxy.process, false)] {
-            files::write_json(&unlisted.run_directory.join("process"), &listener).unwrap();
-            unlisted.update(&parameters).unwrap();
-            assert_eq!(unlisted.remembered().has(Protocol::Tcp, 22), is_kept);
-        }
     }
 
     #[test]

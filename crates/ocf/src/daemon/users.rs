@@ -8,21 +8,18 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use confd_ha::{Builder, Endpoint};
-use quorate_support::trust::{Refusal, Trust};
+use quorate_support::trust::Trust;
 
-use super::endpoint;
-use super::inherited::Inherited;
 use crate::files;
 use crate::flavour::Flavour;
 use crate::lookup::Lookups;
 use crate::parameters::Parameters;
-use crate::remark::Reprieve;
 use crate::store::Store;
 
 const ROOT: u32 = 0;
 
 /// The file of the users that have been admitted.
-pub(super) const USERS: &str = "users";
+const USERS: &str = "users";
 
 /// Tells root and the daemon's users from the others.
 #[derive(Clone, Debug)]
@@ -82,20 +79,16 @@ impl Users {
 
     /// A Unix socket always shows its user, so the check is never off there.
     pub(super) fn trust_at(&self, endpoint: &Endpoint) -> Trust {
-        let Inherited { path_owners, any_listener, .. } = Inherited::read(&self.run_directory);
         let mut trust = Trust::default();
         trust.uids.extend(self.known());
-        trust.path_owners = path_owners;
-        trust.any_listener =
-            (self.trusts_any || any_listener) && matches!(endpoint, Endpoint::Tcp { .. });
+        trust.any_listener = self.trusts_any && matches!(endpoint, Endpoint::Tcp { .. });
         trust
     }
 
     /// The users that are trusted without another look at the installation.
     pub(crate) fn known(&self) -> BTreeSet<u32> {
-        let inherited = Inherited::read(&self.run_directory).uids;
         let mut known = &self.remembered() | &self.found().admitted;
-        known.extend(inherited.into_iter().chain([ROOT]));
+        known.insert(ROOT);
         known
     }
 
@@ -132,33 +125,6 @@ impl Users {
             }
         }
         false
-    }
-
-    /// What is trusted at `endpoint` only because it is [`Inherited`].
-    pub(crate) async fn reprieve(&self, endpoint: &Endpoint) -> Option<Reprieve> {
-        let inherited = Inherited::read(&self.run_directory);
-        if self.trusts_any && matches!(endpoint, Endpoint::Tcp { .. }) {
-            return None;
-        }
-        if inherited.any_listener {
-            return Some(Reprieve::AnyListener);
-        }
-        for uid in inherited.uids {
-            if uid != ROOT && !self.is_shown(uid).await {
-                return Some(Reprieve::Listener(uid));
-            }
-        }
-        for uid in inherited.path_owners {
-            let mut others = self.trust_at(endpoint);
-            others.path_owners.retain(|other| *other != uid);
-            if let Some(Err(Refusal::Untrusted { path: Some(path), uid, .. })) =
-                endpoint::check(endpoint, &others).await
-                && !self.is_shown(uid).await
-            {
-                return Some(Reprieve::PathOwner(uid, path));
-            }
-        }
-        None
     }
 
     /// Whether admitting a user may have to wait for the directory.

@@ -25,8 +25,6 @@ const UNMAPPED: u32 = 65_534;
 pub struct Trust {
     /// The users that are trusted besides root and the caller.
     pub uids: Vec<u32>,
-    /// Further users that may own parts of a socket's path, but may not listen.
-    pub path_owners: Vec<u32>,
     /// Turns the check off.
     pub any_listener: bool,
 }
@@ -94,7 +92,6 @@ impl Trust {
             Err(Refusal::Unknown(io::Error::other(format!("cannot follow its path: {error}"))))
         })?;
         let shared = entries.into_iter().filter(|entry| entry.is_in_shared_directory);
-        let shared = shared.filter(|entry| !self.path_owners.contains(&entry.owner));
         let owners = shared.map(|entry| (Some(entry.path), entry.owner));
         self.require([(None, listener)].into_iter().chain(owners))
     }
