@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, DaemonState, Mark, is_starting, uplink};
+use crate::daemon::{
+    Daemon, DaemonState, Mark, is_starting, northbound, phases, processes, uplink,
+};
 use crate::database::{Database, Moment};
 use crate::durability::Needs;
 use crate::environment::Environment;
@@ -83,7 +85,7 @@ impl Agent {
             Err(NoAnswer::Late) if self.has(Mark::Starting) => {
                 self.supervisor.kill().await?;
                 if self.daemon.parameters.rules.managed {
-                    self.daemon.kill().await?;
+                    processes::kill(&self.daemon).await?;
                 }
                 self.daemon.marks.reset();
                 let what = "the start of the daemon".to_owned();
@@ -111,7 +113,7 @@ impl Agent {
         if self.store.locates(&installation.database) {
             return false;
         }
-        let process = self.daemon.process().await.ok().flatten();
+        let process = processes::find(&self.daemon).await.ok().flatten();
         !self.store.locates(&installation.database_of(process))
     }
 
@@ -160,13 +162,13 @@ impl Agent {
     /// Closes the node, drops the daemon's role, and checks the daemon. Returns `false` if it has not
     /// started yet.
     async fn take_over_service(&self) -> Result<bool, Error> {
-        self.daemon.close().await?;
-        match self.daemon.await_phase1(Duration::ZERO).await {
+        northbound::close(&self.daemon).await?;
+        match phases::await_phase1(&self.daemon, Duration::ZERO).await {
             Err(error) if is_starting(&error) => return Ok(false),
             result => result?,
         }
         // The next closing then includes the ports that are not listed.
-        self.warn(self.daemon.remember_process().await);
+        self.warn(processes::remember(&self.daemon).await);
         self.drop_role().await?;
         self.daemon.check_conditions().await?;
         Ok(true)
@@ -193,11 +195,11 @@ impl Agent {
         if !is_untouched {
             self.shut_down(self.remaining() * 2 / 3).await?;
         }
-        self.daemon.end_applications().await?;
+        processes::end_applications(&self.daemon).await?;
 
         if self.has(Mark::Active) {
             if parameters.rules.managed {
-                self.warn(self.daemon.remove_rules().await);
+                self.warn(northbound::remove_rules(&self.daemon).await);
             }
             // A daemon that is not the agent's may go on, or start again, and rewrite its files.
             let moment = if parameters.rules.managed { Moment::Stopped } else { Moment::Running };
@@ -216,7 +218,7 @@ impl Agent {
 
     /// Clears [`Mark::Current`] if its process has ended while no supervisor watched.
     async fn drop_stale_mark(&self) {
-        let is_same = matches!(self.daemon.launched().await, Ok(Some(_)));
+        let is_same = matches!(processes::launched(&self.daemon).await, Ok(Some(_)));
         let is_restarting = self.has(Mark::Starting) && !self.has(Mark::Paused);
         if !is_same && !is_restarting {
             self.daemon.marks.clear(Mark::Current);
@@ -261,13 +263,13 @@ impl Agent {
             return self.drop_role().await;
         }
         if [Mark::Silent, Mark::Suspended, Mark::Starting].into_iter().any(|mark| self.has(mark)) {
-            return daemon.kill().await;
+            return processes::kill(daemon).await;
         }
         if matches!(self.poll().await, DaemonState::Gone | DaemonState::Silent) {
-            return daemon.kill().await;
+            return processes::kill(daemon).await;
         }
-        self.warn(daemon.close().await);
-        daemon.stop(patience.min(self.remaining() * 3 / 4)).await
+        self.warn(northbound::close(daemon).await);
+        processes::stop(daemon, patience.min(self.remaining() * 3 / 4)).await
     }
 
     /// Like [`poll`](Self::poll), but a daemon is gone only once it has left the HA port too. It may be
@@ -289,7 +291,7 @@ impl Agent {
     }
 
     async fn drop_role(&self) -> Result<(), Error> {
-        let closed = self.daemon.close().await;
+        let closed = northbound::close(&self.daemon).await;
         if self.poll_to_stop().await == DaemonState::Gone {
             return Ok(());
         }
@@ -455,7 +457,7 @@ impl Agent {
         if is_primary {
             self.store.inherit(&self.daemon.parameters.installation.database)?;
             self.daemon.remember_settings()?;
-            self.warn(self.daemon.remember_process().await);
+            self.warn(processes::remember(&self.daemon).await);
             self.daemon.marks.set(Mark::Opening)?;
             self.activate()?;
         }
@@ -520,7 +522,7 @@ impl Agent {
         if marks.has(Mark::Paused) {
             // The operator may have restarted the daemon, up to any phase, or changed the firewall.
             marks.set(Mark::Opening)?;
-            if self.daemon.launched().await?.is_none() {
+            if processes::launched(&self.daemon).await?.is_none() {
                 marks.clear(Mark::Phase2);
             }
             marks.clear(Mark::Open);

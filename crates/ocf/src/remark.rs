@@ -11,7 +11,7 @@ use corosync_cmap::node_list::NodeListReader;
 use quorate_support::tcp;
 use tokio::time::{Instant, sleep};
 
-use crate::daemon::{Daemon, Mark, token};
+use crate::daemon::{Daemon, Mark, launcher, token};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::firewall::{check_owned_tables, has_owned_table};
@@ -136,7 +136,7 @@ async fn cluster_remarks(daemon: &Daemon) -> Vec<String> {
     let Daemon { parameters, marks, .. } = daemon;
     let mut remarks = Vec::new();
     let has_started = marks.has(Mark::Open) && marks.has(Mark::Phase2) == parameters.rules.managed;
-    if has_started && daemon.has_rule_based_ha(CLI_LIMIT).await {
+    if has_started && launcher::has_rule_based_ha(daemon, CLI_LIMIT).await {
         remarks.push(Error::RuleBasedHa.to_string());
     }
     let settings = &parameters.installation.configuration;

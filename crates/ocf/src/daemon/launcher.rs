@@ -1,4 +1,4 @@
-//! Builds commands with the daemon's user, directory and environment.
+//! Runs the vendor's programs and the operator's commands, with the daemon's user, directory and environment.
 
 use std::time::Duration;
 
@@ -7,9 +7,11 @@ use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 use tokio::process::Command;
 
+use super::Daemon;
 use crate::error::Error;
+use crate::flavour::Flavour;
 use crate::installation::Installation;
-use crate::parameters::Parameters;
+use crate::parameters::{Parameters, Words};
 use crate::{command, lookup};
 
 const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
@@ -17,8 +19,81 @@ const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
 /// Sets the variables only after root's privileges are gone: the daemon's user can edit their files.
 const EXEC: &str = r#"eval "$QUORATE_EXPORTS"; unset QUORATE_EXPORTS; exec "$@""#;
 
+/// Runs the vendor's command with `option` against the running daemon, or runs `custom` in its place.
+pub(super) async fn control(
+    daemon: &Daemon,
+    custom: Option<&Words>,
+    option: &str,
+    limit: Duration,
+) -> Result<String, Error> {
+    let endpoint = daemon.orders.endpoint().await;
+    let command = build(daemon, custom, &[option.to_owned()], endpoint.as_ref()).await?;
+    run(daemon, command, custom, limit).await
+}
+
+/// Runs a command from [`build`]. An error names the daemon's program instead of `setpriv`.
+pub(super) async fn run(
+    daemon: &Daemon,
+    command: Command,
+    custom: Option<&Words>,
+    limit: Duration,
+) -> Result<String, Error> {
+    let standard = daemon.parameters.installation.program.to_string_lossy();
+    let program = custom.and_then(|words| words.first()).map_or(&*standard, String::as_str);
+    command::run(command, limit).await.map_err(|error| error.of_program(program))
+}
+
+/// The vendor's command with these options, or else `custom`, the operator's replacement.
+pub(super) async fn build(
+    daemon: &Daemon,
+    custom: Option<&Words>,
+    options: &[String],
+    endpoint: Option<&Endpoint>,
+) -> Result<Command, Error> {
+    let parameters @ Parameters { installation, .. } = &daemon.parameters;
+    let standard = [&[installation.program.to_string_lossy().into_owned()], options].concat();
+    let mut command = match custom {
+        // The replacement may change the user itself, which needs root.
+        Some(words) if installation.user.is_some() && !parameters.has_user => {
+            as_root(parameters, words, endpoint)
+        }
+        _ => as_daemon(parameters, custom.unwrap_or(&standard), endpoint).await?,
+    };
+    if let Some(directory) = installation.work_dir.as_ref().filter(|path| path.is_dir()) {
+        command.current_dir(directory);
+    }
+    Ok(command)
+}
+
+/// A hook, which runs as root and is told where the daemon listens.
+pub(super) async fn hook(daemon: &Daemon, words: &Words) -> Command {
+    as_root(&daemon.parameters, words, daemon.orders.endpoint().await.as_ref())
+}
+
+/// Whether NSO says that its own HA controller is enabled. Only a started NSO can tell.
+pub(crate) async fn has_rule_based_ha(daemon: &Daemon, limit: Duration) -> bool {
+    let cli = daemon.parameters.installation.program.with_file_name("ncs_cli");
+    // Each question is a session in NSO's audit log, so a "no" holds until the next start.
+    let denied = daemon.run_directory.join("no-rule-based-ha");
+    if daemon.parameters.flavour != Flavour::Nso || !cli.exists() || denied.exists() {
+        return false;
+    }
+    let script = r#"echo 'show high-availability' | "$0" -n -C --noaaa"#;
+    let words = ["sh", "-c", script, &cli.to_string_lossy()].map(str::to_owned);
+    let ask = async {
+        let endpoint = daemon.orders.endpoint().await;
+        command::run(as_daemon(&daemon.parameters, &words, endpoint.as_ref()).await?, limit).await
+    };
+    let Ok(answer) = ask.await else { return false };
+    let is_enabled = answer.lines().any(|line| line.trim() == "high-availability enabled");
+    if !is_enabled {
+        let _asked_again = std::fs::write(denied, "");
+    }
+    is_enabled
+}
+
 /// A command that runs as root, and is told where the daemon listens.
-pub(super) fn as_root(parameters: &Parameters, words: &[String], at: Option<&Endpoint>) -> Command {
+fn as_root(parameters: &Parameters, words: &[String], at: Option<&Endpoint>) -> Command {
     let name = |last: &str| parameters.flavour.ipc_variable(last);
     let mut command = command::new(words);
     match at {
@@ -33,7 +108,7 @@ pub(super) fn as_root(parameters: &Parameters, words: &[String], at: Option<&End
 }
 
 /// A command that runs as the vendor's start would run it.
-pub(super) async fn as_daemon(
+async fn as_daemon(
     parameters: &Parameters,
     words: &[String],
     at: Option<&Endpoint>,

@@ -1,13 +1,17 @@
 use std::fs::File;
 use std::os::unix::net::UnixListener;
 
+use confd_ha::Endpoint;
 use quorate_tests::process::run_only;
 use quorate_tests::stalled::{Stalled, can_stall};
 use rustix::fs::{FlockOperation, flock};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
+use tokio::time::sleep;
 
+use super::processes::{APPLICATION_TAG, TAG};
 use super::*;
+use crate::flavour::Flavour;
 
 /// A daemon with these parameters, whose TCP endpoint refuses connections.
 fn daemon(set: &[(&str, &str)]) -> (Daemon, TempDir, tokio::net::TcpSocket) {
@@ -40,7 +44,7 @@ async fn a_daemon_whose_queue_is_full_is_not_gone() {
         clients.push(client);
     }
     assert_eq!(daemon.status().await.unwrap_err(), DaemonState::Silent);
-    assert!(daemon.process().await.unwrap().is_some());
+    assert!(processes::find(&daemon).await.unwrap().is_some());
     assert_eq!(daemon.orders.endpoint().await, Some(Endpoint::Unix(path)));
     drop(listener);
 }
@@ -53,15 +57,15 @@ async fn what_a_hook_leaves_may_write_and_is_ended() {
     let application =
         format!("head -c 1000000 /dev/zero && touch {}; exec sleep 60", done.display());
     let hook = ["sh", "-c", &format!("({application}) &")].map(str::to_owned).to_vec();
-    daemon.start_hook(Some(&hook), HOOK_LIMIT).await.unwrap();
+    phases::start_hook(&daemon, Some(&hook), HOOK_LIMIT).await.unwrap();
     let has_written = async {
         while !done.exists() {
             sleep(POLL_INTERVAL).await;
         }
     };
     timeout(Duration::from_secs(30), has_written).await.unwrap();
-    daemon.end_applications().await.unwrap();
-    assert_eq!(daemon.tagged(APPLICATION_TAG).await.unwrap(), []);
+    processes::end_applications(&daemon).await.unwrap();
+    assert_eq!(processes::with_tag(&daemon, APPLICATION_TAG).await.unwrap(), []);
 }
 
 /// Keeps tests that search all processes apart from those that make one unreadable.
@@ -111,9 +115,9 @@ async fn of_the_processes_that_are_stuck_in_execve_only_ours_are_ended() {
     let others = [earlier, Stalled::start(&["setsid"]), of_another_resource];
     let ours = [TAG, APPLICATION_TAG].map(|name| tagged(name, &daemon.tag));
 
-    daemon.kill().await.unwrap();
+    processes::kill(&daemon).await.unwrap();
     assert_eq!(ours.each_ref().map(is_running), [false, true]);
-    daemon.end_applications().await.unwrap();
+    processes::end_applications(&daemon).await.unwrap();
     assert_eq!(ours.each_ref().map(is_running), [false, false]);
     assert!(others.iter().all(is_running));
 }
@@ -129,15 +133,15 @@ async fn an_unreadable_process_is_ignored_only_if_it_cannot_be_ours() {
     let (daemon, _root, _reserved) = starting_daemon();
     let below_a_shell = ["setsid", "sh", "-c", r#""$@"; exit"#, "sh"];
     let in_another_session = Stalled::start(&below_a_shell).lock_memory();
-    daemon.kill().await.unwrap();
-    daemon.end_applications().await.unwrap();
+    processes::kill(&daemon).await.unwrap();
+    processes::end_applications(&daemon).await.unwrap();
     assert!(is_running(&earlier) && is_running(&in_another_session));
 
     let tag = format!("{APPLICATION_TAG}={}", daemon.tag);
     let below_our_shell = [&["env", &tag][..], &below_a_shell].concat();
     let ours = [&["env", &tag][..], &["env", &tag, "setsid"], &below_our_shell]
         .map(|launcher| Stalled::start(launcher).lock_memory());
-    let error = daemon.end_applications().await.unwrap_err().to_string();
+    let error = processes::end_applications(&daemon).await.unwrap_err().to_string();
     let pids = ours.each_ref().map(|stalled| stalled.pid.to_string()).join(", ");
     assert_eq!(error, format!("reading the environment of process {pids} took longer than 10 s"));
 }

@@ -43,7 +43,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-use crate::daemon::{Daemon, Mark, Marks, Note, Unlisted};
+use crate::daemon::{Daemon, Mark, Marks, Note, Unlisted, processes};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::error::Error;
@@ -177,7 +177,7 @@ async fn the_run_directory_of_a_paused_service_opens_whole() {
     assert_eq!(daemon.marks.all(), [Mark::Active, Mark::Current, Mark::Paused].into());
     assert_eq!(daemon.marks.noted(Note::Failure), Some(released("030d3ec5", "beside/failure")));
     assert_eq!(
-        daemon.launched().await.unwrap(),
+        processes::launched(&daemon).await.unwrap(),
         None,
         "the mark `current` is for no known process"
     );

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use confd_ha::Node;
 
 use super::protocol::{Output, Task};
-use crate::daemon::{Daemon, DaemonState, Note, stalled_peers};
+use crate::daemon::{Daemon, DaemonState, Note, northbound, phases, processes, stalled_peers};
 use crate::database::{Database, Moment};
 use crate::environment::Environment;
 use crate::error::Error;
@@ -58,19 +58,19 @@ impl<'a> Executor<'a> {
         let store = self.store.clone();
         match task {
             Task::Open { writable } => {
-                daemon.open(writable).await?;
+                northbound::open(daemon, writable).await?;
                 self.protect_rules(false).await;
             }
             Task::Close => {
-                daemon.close().await?;
+                northbound::close(daemon).await?;
                 self.protect_rules(true).await;
             }
-            Task::Suspend => daemon.suspend().await?,
-            Task::Resume => daemon.resume().await?,
-            Task::Launch => daemon.launch().await?,
-            Task::Phase2 => daemon.enter_phase2().await?,
-            Task::Stop => daemon.stop(daemon.marks.start_limit() / 2).await?,
-            Task::Kill => daemon.kill().await?,
+            Task::Suspend => processes::suspend(daemon).await?,
+            Task::Resume => processes::resume(daemon).await?,
+            Task::Launch => phases::launch(daemon).await?,
+            Task::Phase2 => phases::enter_phase2(daemon).await?,
+            Task::Stop => processes::stop(daemon, daemon.marks.start_limit() / 2).await?,
+            Task::Kill => processes::kill(daemon).await?,
             Task::Poll => return Ok(self.poll().await),
             Task::BePrimary => daemon.orders.be_primary(me).await?,
             Task::BeSecondary { primary, address } => {
@@ -89,7 +89,7 @@ impl<'a> Executor<'a> {
             }
             Task::CheckDatabase { before_launch: false } => {
                 // A process that is not recorded is taken for a new one later.
-                let _not_recorded = daemon.remember_process().await;
+                let _not_recorded = processes::remember(daemon).await;
                 return self
                     .with_database(|store, found| store.check(found, Moment::Running))
                     .await;
@@ -139,7 +139,7 @@ impl<'a> Executor<'a> {
     ) -> Result<Output, Error> {
         let store = self.store.clone();
         let installation = self.daemon.parameters.installation.clone();
-        let process = self.daemon.process().await.ok().flatten();
+        let process = processes::find(self.daemon).await.ok().flatten();
         blocking(move || checked(&store, check(&store, &installation.database_of(process)))).await
     }
 
@@ -147,14 +147,14 @@ impl<'a> Executor<'a> {
     async fn protect_rules(&self, closed: bool) {
         let parameters = &self.daemon.parameters;
         if parameters.rules.strict {
-            let closed = self.daemon.client_ports().filter(|_| closed);
+            let closed = northbound::client_ports(self.daemon).filter(|_| closed);
             let held_port = Some(parameters.rules.ha_port);
             self.owned_table.replace(self.resource, closed.as_ref(), held_port).await;
         }
     }
 
     async fn poll(&self) -> Output {
-        if self.daemon.is_suspended().await {
+        if processes::is_suspended(self.daemon).await {
             return Output::Suspended;
         }
         Output::Daemon(match self.daemon.status().await {
