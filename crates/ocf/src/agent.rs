@@ -6,13 +6,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::daemon::{
-    Daemon, DaemonState, Mark, is_starting, northbound, phases, processes, uplink,
+    Daemon, DaemonState, Mark, ha_port, is_starting, northbound, phases, processes, uplink,
 };
 use crate::database::{Database, Moment};
 use crate::durability::Needs;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
-use crate::ha_port;
 use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
@@ -174,36 +173,22 @@ impl Agent {
         Ok(true)
     }
 
-    /// Succeeds only if the daemon is gone or, with `mode=roles`, closed and without a role.
+    /// Succeeds only if the daemon is gone, or is known not to be primary.
     async fn stop(&self) -> Result<(), Error> {
         let _optional = self.supervisor.ask(&Request::Leave, PING_LIMIT).await;
         self.supervisor.kill().await?;
-        let parameters = &self.daemon.parameters;
-        // What made a start fail must not get the node fenced: the agent has given no role yet.
-        // A daemon that does not answer may have one all the same.
-        let is_untouched = !parameters.rules.managed
-            && (!self.has(Mark::Active) || self.has(Mark::Starting))
-            && match self.poll_to_stop().await {
-                DaemonState::Gone | DaemonState::NoRole => true,
-                DaemonState::Refusing(_) | DaemonState::Starting => {
-                    self.daemon.is_ha_port_free().await
-                }
-                _ => false,
-            };
         self.drop_stale_mark().await;
         let has_kept_running = self.has(Mark::Current) && !self.has(Mark::Paused);
-        if !is_untouched {
-            self.shut_down(self.remaining() * 2 / 3).await?;
-        }
+        let has_ended = self.release_daemon().await?;
         processes::end_applications(&self.daemon).await?;
 
         if self.has(Mark::Active) {
-            if parameters.rules.managed {
+            if has_ended {
                 self.warn(northbound::remove_rules(&self.daemon).await);
             }
             // A daemon that is not the agent's may go on, or start again, and rewrite its files.
-            let moment = if parameters.rules.managed { Moment::Stopped } else { Moment::Running };
-            self.warn(self.store.check(&parameters.installation.database, moment));
+            let moment = if has_ended { Moment::Stopped } else { Moment::Running };
+            self.warn(self.store.check(&self.daemon.parameters.installation.database, moment));
         }
         if has_kept_running {
             self.warn(self.record_final_position());
@@ -214,6 +199,37 @@ impl Agent {
         self.warn(published.and(cleared));
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
         Ok(())
+    }
+
+    /// Ends the daemon or its role, for `stop`. Returns whether the daemon has ended.
+    async fn release_daemon(&self) -> Result<bool, Error> {
+        let is_managed = self.daemon.parameters.rules.managed;
+        if !is_managed && self.is_harmless(&self.poll_to_stop().await).await {
+            return Ok(false);
+        }
+        match self.shut_down(self.remaining() * 2 / 3).await {
+            Err(_) if is_managed && self.is_harmless(&self.poll().await).await => Ok(false),
+            result => result.map(|()| is_managed),
+        }
+    }
+
+    /// Whether the agent has given the daemon no role, and the daemon is known not to be primary.
+    ///
+    /// A probe and `stop` count such a daemon as stopped, whatever keeps the agent from asking the daemon.
+    /// Otherwise a wrong parameter would get every node fenced.
+    async fn is_harmless(&self, state: &DaemonState) -> bool {
+        let has_given_no_role = if self.daemon.parameters.rules.managed {
+            // The agent records a daemon before giving it a role, and ends any daemon that it can find.
+            processes::find(&self.daemon).await.is_err()
+        } else {
+            !self.has(Mark::Active) || self.has(Mark::Starting)
+        };
+        has_given_no_role
+            && match state {
+                DaemonState::Gone | DaemonState::NoRole => true,
+                DaemonState::Primary(_) | DaemonState::Secondary(_) => false,
+                _ => ha_port::is_free(&self.daemon).await,
+            }
     }
 
     /// Clears [`Mark::Current`] if its process has ended while no supervisor watched.
@@ -278,7 +294,7 @@ impl Agent {
         let give_up_at = self.remaining() * 3 / 4;
         loop {
             let state = self.poll().await;
-            if state != DaemonState::Gone || !ha_port::is_open(&self.daemon.parameters) {
+            if state != DaemonState::Gone || !ha_port::is_open(&self.daemon).await {
                 return state;
             }
             if self.remaining() <= give_up_at {
@@ -301,7 +317,7 @@ impl Agent {
                 DaemonState::Gone => return Ok(()),
                 // A daemon that is copying has no role yet, but would get one.
                 DaemonState::NoRole if !self.has(Mark::Ordered) => return Ok(()),
-                state if state.is_role_hidden() || matches!(state, DaemonState::Refusing(_)) => {
+                state if state.has_failed() || matches!(state, DaemonState::Refusing(_)) => {
                     return Err(Error::State(state.to_string()));
                 }
                 _ => {}
@@ -324,7 +340,7 @@ impl Agent {
             return Ok(self.probe().await);
         }
         if self.is_paused().await || !(self.has(Mark::Active) || self.adopt().await?) {
-            return Ok(self.outcome_of(self.poll().await));
+            return Ok(self.outcome_of(self.observe().await));
         }
         let change = parameters.given.change(&self.environment.run_directory);
         self.warn(marks.assign(Mark::NeedsRestart, matches!(change, Some(Change::Restart(_)))));
@@ -406,14 +422,14 @@ impl Agent {
             Ok(outcome) => return outcome,
             Err(silence) => silence,
         };
-        let state = self.poll().await;
+        let state = self.observe().await;
         let is_paused = self.has(Mark::Paused) && silence == NoAnswer::Missing;
         if is_paused || !self.has(Mark::Active) {
             let may_take_writes = match state {
                 DaemonState::Gone => false,
                 DaemonState::Primary(_) => true,
                 // Nothing closes a paused node.
-                _ => is_paused || state.is_role_hidden(),
+                _ => is_paused || !state.is_running(),
             };
             let node = &self.environment.node;
             let stored = self.stored();
@@ -434,15 +450,23 @@ impl Agent {
         self.outcome_of(state)
     }
 
+    /// Polls the daemon for a monitor without a supervisor. A [harmless](Self::is_harmless) daemon counts
+    /// as gone while the resource is stopped.
+    async fn observe(&self) -> DaemonState {
+        let state = self.poll().await;
+        let is_stopped = !self.has(Mark::Active) && self.is_harmless(&state).await;
+        if is_stopped { DaemonState::Gone } else { state }
+    }
+
     /// The result of a monitor without a supervisor. With `mode=roles`, a daemon that the agent has
-    /// not taken over counts only if it is primary or cannot be asked.
+    /// not taken over counts only if the daemon is primary, or may be.
     fn outcome_of(&self, state: DaemonState) -> Outcome {
         let is_active = self.has(Mark::Active);
         match state {
             DaemonState::Gone => Code::NotRunning.into(),
             DaemonState::Primary(_) => Code::Promoted.into(),
             state if state.is_running() && is_active => Code::Success.into(),
-            state if is_active || state.is_role_hidden() => {
+            state if is_active || !state.is_running() => {
                 Code::Failed.because(format_args!("the daemon {state}"))
             }
             state if self.daemon.parameters.rules.managed => Code::Failed

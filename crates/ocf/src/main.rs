@@ -20,7 +20,6 @@ mod error;
 mod files;
 mod firewall;
 mod flavour;
-mod ha_port;
 mod inspection;
 mod installation;
 mod ledger;

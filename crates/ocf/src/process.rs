@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use procfs::net::UnixState;
+use procfs::net::{TcpNetEntry, TcpState, UnixState};
 use procfs::process::{FDTarget, Stat, all_processes};
 use procfs::{Current, ProcError, Uptime, process};
 use quorate_support::tcp::{self, State};
@@ -174,6 +174,17 @@ impl Process {
         Ok(tcp.chain(udp).collect())
     }
 
+    /// The TCP ports at which it listens, in whichever network namespace.
+    pub(crate) fn tcp_ports(self) -> Result<Vec<u16>, Error> {
+        let inodes = self.sockets()?;
+        if inodes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let listeners = tcp_listeners(&process::Process::new(self.pid)?)?;
+        let own = listeners.into_iter().filter(|socket| inodes.contains(&socket.inode));
+        Ok(own.map(|socket| socket.local_address.port()).collect())
+    }
+
     /// The inodes of its TCP connections to this port, in ascending order.
     pub(crate) fn connections_to(self, port: u16) -> Result<Vec<u64>, Error> {
         let connections = tcp::connections(port)
@@ -248,6 +259,23 @@ impl Process {
         }
         Ok(())
     }
+}
+
+/// Whether anything listens at this TCP port, in the network namespace of the agent.
+pub(crate) fn is_port_taken(port: u16) -> Result<bool, Error> {
+    let listeners = tcp_listeners(&process::Process::myself()?)?;
+    Ok(listeners.iter().any(|socket| socket.local_address.port() == port))
+}
+
+/// The listeners in the network namespace of `member`. Slower than netlink, which may be unavailable.
+fn tcp_listeners(member: &process::Process) -> Result<Vec<TcpNetEntry>, Error> {
+    let mut sockets = match member.tcp6() {
+        Err(ProcError::NotFound(_)) => Vec::new(),
+        sockets => sockets?,
+    };
+    sockets.extend(member.tcp()?);
+    sockets.retain(|socket| socket.state == TcpState::Listen);
+    Ok(sockets)
 }
 
 /// `None` only if the process has certainly ended.

@@ -5,6 +5,7 @@
 
 mod endpoint;
 mod guess;
+pub(crate) mod ha_port;
 pub(crate) mod launcher;
 mod marks;
 pub(crate) mod northbound;
@@ -22,7 +23,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use confd_ha::{ErrorCode, ErrorKind, Status};
-use quorate_support::tcp;
 use quorate_support::trust::Refusal;
 use serde::Serialize;
 use tokio::time::{Instant, timeout};
@@ -44,7 +44,7 @@ use crate::parameters::{Parameters, WrongValues};
 use crate::process::Process;
 use crate::store::Store;
 use crate::task::blocking;
-use crate::{conditions, files, ha_port};
+use crate::{conditions, files};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -137,32 +137,8 @@ impl Daemon {
         })
     }
 
-    /// Whether the HA port is known to have no listener. A daemon that does not report its role, as without
-    /// the token, is then no primary.
-    pub(crate) async fn is_ha_port_free(&self) -> bool {
-        let Parameters { installation, rules, has_ha_port, .. } = &self.parameters;
-        (*has_ha_port || installation.tells("ha/port"))
-            && self.has_no_ha_listener().await
-            && tcp::listeners(Some(rules.ha_port)).is_ok_and(|listeners| listeners.is_empty())
-    }
-
-    /// Whether the daemon is known to be down, or not to listen at the HA port that it has itself.
-    async fn has_no_ha_listener(&self) -> bool {
-        let Ok(listener) = processes::listener(self).await else { return false };
-        let Ok(daemons) = ha_port::own_daemons(&self.parameters, listener) else { return false };
-        if listener.is_some() && daemons.is_empty() {
-            // A proxy may lead to another machine.
-            let Some(proxy) = self.orders.endpoint().await else { return false };
-            return endpoint::hangs_up(&proxy).await;
-        }
-        let is_closed = |daemon: Process| {
-            daemon.shares_network() && ha_port::is_closed(&self.parameters, daemon)
-        };
-        daemons.into_iter().all(is_closed)
-    }
-
-    /// Does any lookup that it takes to reach the daemon. Within a [`poll`](Self::poll), a slow
-    /// directory would be taken for a silent daemon.
+    /// Looks up the users that are needed to trust the listener. Within a [`poll`](Self::poll), a slow
+    /// directory service would be taken for a silent daemon.
     pub(crate) async fn identify_listener(&self) {
         let users = &self.orders.users;
         if !users.needs_lookup() {
@@ -182,8 +158,8 @@ impl Daemon {
         status.map_or_else(|state| state, DaemonState::from)
     }
 
-    /// With the environment files as they are now. A supervisor outlives edits to them, such as the
-    /// removal of `NCS_RELOAD_PACKAGES`.
+    /// Returns a copy that has read the environment files again. A supervisor outlives edits to those
+    /// files, such as the removal of `NCS_RELOAD_PACKAGES`.
     fn reread(&self) -> Self {
         let mut daemon = self.clone();
         let variable = |name: &str| std::env::var(name).ok();
@@ -200,8 +176,13 @@ impl Daemon {
     pub(crate) async fn check_conditions(&self) -> Result<(), Error> {
         // Behind DNAT, something listens and no process is found.
         let Some(listener) = processes::find(self).await.transpose() else { return Ok(()) };
-        let (parameters, marks) = (self.parameters.clone(), self.marks.clone());
-        blocking(move || conditions::check(&parameters, &marks, listener.ok())).await
+        let listener = listener.ok();
+        let daemon = self.clone();
+        blocking(move || {
+            ha_port::remember(&daemon, listener);
+            conditions::check(&daemon.parameters, &daemon.marks, listener)
+        })
+        .await
     }
 
     fn remember(&self, name: &str, value: &impl Serialize) -> Result<(), Error> {

@@ -33,12 +33,7 @@ impl DaemonState {
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        *self == Self::Gone || self.is_role_hidden()
-    }
-
-    /// Whether it could not be asked, and may have any role.
-    pub(crate) fn is_role_hidden(&self) -> bool {
-        matches!(self, Self::Silent | Self::Unidentified(_))
+        matches!(self, Self::Gone | Self::Silent | Self::Unidentified(_))
     }
 
     pub(crate) fn is_primary(&self) -> bool {

@@ -99,22 +99,15 @@ impl Installation {
         })
     }
 
-    /// Whether the value of this setting, or its absence, is certain.
-    pub(crate) fn tells(&self, setting: &str) -> bool {
-        self.error.is_none() && !self.configuration.is_unknown(setting)
-    }
-
     /// A path in the configuration, if it is set and can be made absolute.
     pub(crate) fn file(&self, setting: &str) -> Option<PathBuf> {
         resolve(self.work_dir.as_deref(), Path::new(self.configuration.get(setting)?))
     }
 
-    /// The file that the daemon was started with, which is [`conf`](Self::conf) unless it shows another.
-    pub(crate) fn conf_of(&self, daemon: Process) -> PathBuf {
-        let words = daemon.words();
-        let named = words.array_windows().filter(|[option, _]| CONF_OPTIONS.contains(&&**option));
-        let mut paths = named.map(|[_, path]| Path::new(path)).chain([&*self.conf]);
-        paths.find_map(|path| daemon.file(path)).unwrap_or_else(|| self.conf.clone())
+    /// The file that the daemon was started with, which is [`conf`](Self::conf) unless it names another.
+    fn conf_of(&self, daemon: Process) -> PathBuf {
+        let found = named_conf(daemon).or_else(|| daemon.file(&self.conf));
+        found.unwrap_or_else(|| self.conf.clone())
     }
 
     /// What that file says now, with the daemon's own environment. Blocks.
@@ -171,6 +164,13 @@ impl Installation {
         }
         words
     }
+}
+
+/// The configuration file on the daemon's command line.
+pub(crate) fn named_conf(daemon: Process) -> Option<PathBuf> {
+    let words = daemon.words();
+    let named = words.array_windows().filter(|[option, _]| CONF_OPTIONS.contains(&&**option));
+    named.map(|[_, path]| Path::new(path)).find_map(|path| daemon.file(path))
 }
 
 /// Where NSO listens from 6.7 on, unless it is told otherwise.
