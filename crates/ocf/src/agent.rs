@@ -12,6 +12,7 @@ use crate::database::{Database, Moment};
 use crate::durability::Needs;
 use crate::environment::Environment;
 use crate::error::{Error, NoAnswer};
+use crate::first_close;
 use crate::ledger::Names;
 use crate::log::Log;
 use crate::notification::Duty;
@@ -55,6 +56,9 @@ impl Agent {
     pub(crate) async fn run(&self, action: &str) -> Result<Outcome, Error> {
         let directory = &self.environment.run_directory;
         fs::create_dir_all(directory).map_err(Error::file(directory))?;
+        if first_close::is_required(&self.daemon.parameters) {
+            first_close::migrate(&self.daemon.marks, &self.environment.resource).await;
+        }
         if self.has(Mark::Paused) {
             // `pause` records nothing if it cannot learn the name of the node.
             self.warn(self.store.record_pause(&self.environment.node));

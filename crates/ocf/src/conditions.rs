@@ -7,7 +7,7 @@ use crate::durability::Needs;
 use crate::error::Error;
 use crate::parameters::Parameters;
 use crate::process::Process;
-use crate::{files, program};
+use crate::{files, first_close, program};
 
 /// The file with the last [`Checked`]. With `mode=roles`, the daemon outlasts a stop.
 const CHECKED: &str = "checked-daemon";
@@ -28,15 +28,17 @@ pub(crate) fn check(
 ) -> Result<(), Error> {
     let Parameters { ports, north_down, rules, .. } = parameters;
     let has_only_firewall = ports.is_some() && north_down.is_none() && !rules.read_only;
-    if !rules.strict && !has_only_firewall {
-        return Ok(());
-    }
     let processes = program::daemons(listener, parameters.flavour)?;
-    if processes.is_empty() {
-        return Err(Error::HiddenDaemon);
+    if rules.strict || has_only_firewall {
+        if processes.is_empty() {
+            return Err(Error::HiddenDaemon);
+        }
+        if !processes.iter().copied().all(Process::shares_network) {
+            return Err(Error::ForeignNetwork);
+        }
     }
-    if !processes.iter().copied().all(Process::shares_network) {
-        return Err(Error::ForeignNetwork);
+    if first_close::is_required(parameters) && !first_close::precedes(marks, &processes) {
+        return Err(Error::NotClosed);
     }
     if rules.strict { check_strict(parameters, marks, processes) } else { Ok(()) }
 }
@@ -116,6 +118,7 @@ mod tests {
             let parameters = Parameters::of_test(Flavour::Nso, &set);
             assert_eq!(Needs::of_node(&parameters).refusal(), None, "the file looks right");
             let marks = Marks::new(&self.path("quorate-app"));
+            files::write_json(&marks.beside(first_close::RECORD), &[(); 0]).unwrap();
             check(&parameters, &marks, Some(daemon.process)).err().map(|error| error.to_string())
         }
 

@@ -73,6 +73,11 @@ pub(crate) enum Error {
          network"
     )]
     ForeignNetwork,
+    #[error(
+        "no run of the command close is recorded before the daemon's start: run close in \
+         ExecStartPre, and restart the daemon"
+    )]
+    NotClosed,
     /// A listener that is not trusted, and may be the daemon.
     #[error("the daemon {0}")]
     Stranger(Stranger),

@@ -201,6 +201,11 @@ pub(crate) async fn check_owned_tables() -> Result<(), Error> {
     command::run(command::new(&["nft", "--check", &script]), LIMIT).await.map(drop)
 }
 
+/// Whether the kernel has the table of [`apply`].
+pub(crate) async fn has_table(resource: &str) -> bool {
+    command::run(command::new(&["nft", "list", &table(resource)]), LIMIT).await.is_ok()
+}
+
 /// Whether the kernel has the resource's [`OwnedTable`]. An older `nft` refuses it in silence.
 pub(crate) async fn has_owned_table(resource: &str) -> Result<bool, Error> {
     let tables = command::run(command::new(&["nft", "list tables"]), LIST_LIMIT).await?;

@@ -19,6 +19,7 @@ mod environment;
 mod error;
 mod files;
 mod firewall;
+mod first_close;
 mod flavour;
 mod inspection;
 mod installation;

@@ -9,7 +9,6 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use crate::daemon::{Mark, Marks, Note, Unlisted, uplink};
-use crate::environment;
 use crate::error::{Error, NoAnswer};
 use crate::firewall::{self, Ports};
 use crate::flavour::Flavour;
@@ -18,6 +17,7 @@ use crate::outcome::Code;
 use crate::pacemaker::{self, Pacemaker};
 use crate::store::Store;
 use crate::supervisor::{Request, SupervisorClient};
+use crate::{environment, first_close};
 
 pub(crate) const HELP: &str = "\
 ocf:quorate:confd, ConfD and NSO as a promotable resource of Pacemaker.
@@ -172,10 +172,11 @@ async fn node_name(supervisor: &SupervisorClient) -> Result<String, Error> {
 }
 
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {
-    let unlisted = Unlisted::new(&run_directory(resource), Store::new(resource));
-    let ports = ports.union(&unlisted.remembered());
+    let directory = run_directory(resource);
+    let ports = ports.union(&Unlisted::new(&directory, Store::new(resource)).remembered());
     firewall::apply(resource, Some(&ports), None).await?;
-    Store::new(resource).inspect()
+    Store::new(resource).inspect()?;
+    first_close::record(&Marks::new(&directory))
 }
 
 fn is_started(resource: &str) -> bool {

@@ -126,8 +126,9 @@ fn wrong_settings(
     }
     remarks.extend(never_reopened(parameters));
     remarks.extend(parameters.installation.user_conflict.clone());
-    remarks
-        .extend(unsafe_unit(parameters).map(|cause| format!("the next start will fail: {cause}")));
+    remarks.extend(
+        other_starter(parameters).map(|cause| format!("the next start will fail: {cause}")),
+    );
     remarks
 }
 
@@ -161,19 +162,10 @@ pub(crate) fn never_reopened(parameters: &Parameters) -> Option<String> {
         .then(|| "north_down is set without north_up: a closed node would never open".to_owned())
 }
 
-/// Why a service manager can start the daemon without a role on a node that is open.
-pub(crate) fn unsafe_unit(parameters: &Parameters) -> Option<String> {
-    let Parameters { flavour, installation, ports, north_down, rules, .. } = parameters;
-    if rules.managed {
-        return started_at_boot(Path::new("/etc"), flavour.command());
-    }
-    // The unit may run `north_down` instead.
-    let needs_close = ports.is_some() && north_down.is_none() && !rules.stays_open;
-    let unit = installation.open_unit.as_ref().filter(|_| needs_close)?;
-    Some(format!(
-        "{} may start the daemon open: run the agent's command close in ExecStartPre",
-        unit.display()
-    ))
+/// What starts the daemon at a boot, although that is the agent's job.
+pub(crate) fn other_starter(parameters: &Parameters) -> Option<String> {
+    let name = parameters.flavour.command();
+    parameters.rules.managed.then(|| started_at_boot(Path::new("/etc"), name))?
 }
 
 fn started_at_boot(etc: &Path, name: &str) -> Option<String> {

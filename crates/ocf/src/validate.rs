@@ -51,7 +51,7 @@ pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
     refuse(Code::Installed, configuration(parameters))?;
     refuse(Code::Installed, strict(parameters, Needs::of_node))?;
     refuse(Code::Installed, parameters.installation.user_conflict.clone())?;
-    refuse(Code::Installed, remark::unsafe_unit(parameters))?;
+    refuse(Code::Installed, remark::other_starter(parameters))?;
     refuse(Code::Installed, missing_file(parameters))?;
     refuse(Code::Installed, remark::hidden_sockets())?;
     refuse(Code::Installed, firewall(parameters))

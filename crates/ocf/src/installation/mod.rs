@@ -49,8 +49,6 @@ pub(crate) struct Installation {
     /// the one that the vendor's files name, and those of the parameters `user` and `ipc_users`.
     pub(crate) users: Vec<String>,
     pub(crate) max_files: Option<u64>,
-    /// The daemon's unit, if it does not close the node before it starts the daemon.
-    pub(crate) open_unit: Option<PathBuf>,
     /// Several if the choice depends on the daemon's version.
     pub(crate) endpoints: Vec<Endpoint>,
     /// One of them is NSO's default socket, although no parameter, variable or setting chooses it.

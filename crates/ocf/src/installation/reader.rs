@@ -73,7 +73,6 @@ impl<'a> Reader<'a> {
             endpoints,
             user: user.filter(|user| !is_root(user)),
             max_files: max_files.or_else(|| (flavour == Flavour::Nso).then_some(65_535)),
-            open_unit: self.unit.starts_open().then_some(self.unit.path),
             error: self.errors.into_iter().next().map(Arc::new),
             configuration: settings,
             variables: self.variables,

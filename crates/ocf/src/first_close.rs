@@ -1,0 +1,56 @@
+//! Whether the command `close` has run since the boot, and before the daemon started.
+//!
+//! With `mode=roles`, nothing else keeps clients from a daemon that a service manager starts at a boot.
+//! The record lists the daemons that were already running at the first `close`. It holds `null` if the
+//! agent has run since the boot and `close` has not.
+
+use std::fs::File;
+use std::io::Write;
+
+use crate::daemon::{Mark, Marks};
+use crate::error::Error;
+use crate::flavour::Flavour;
+use crate::parameters::Parameters;
+use crate::process::Process;
+use crate::{files, firewall, program};
+
+pub(crate) const RECORD: &str = "first-close";
+
+/// Whether the service manager has to run `close`. It may run `north_down` instead, if that is set.
+pub(crate) fn is_required(parameters: &Parameters) -> bool {
+    let Parameters { ports, north_down, rules, .. } = parameters;
+    !rules.managed && ports.is_some() && north_down.is_none() && !rules.stays_open
+}
+
+/// Records a run of `close`, unless an earlier run is recorded.
+pub(crate) fn record(marks: &Marks) -> Result<(), Error> {
+    if earlier_daemons(marks).is_some() {
+        return Ok(());
+    }
+    let running = [program::daemons(None, Flavour::Confd)?, program::daemons(None, Flavour::Nso)?];
+    files::write_json(&marks.beside(RECORD), &running.concat())
+}
+
+/// Whether `close` has run, and none of `daemons` was running by then.
+pub(crate) fn precedes(marks: &Marks, daemons: &[Process]) -> bool {
+    earlier_daemons(marks)
+        .is_some_and(|earlier| !daemons.iter().any(|daemon| earlier.contains(daemon)))
+}
+
+/// Writes the record that 0.3.0 did not keep. Call this before the agent itself closes the node.
+///
+/// If there is no record, only 0.3.0 can have started the resource or left firewall rules since the boot.
+pub(crate) async fn migrate(marks: &Marks, resource: &str) {
+    let path = marks.beside(RECORD);
+    if path.exists() {
+        return;
+    }
+    let has_run = marks.has(Mark::Active) || firewall::has_table(resource).await;
+    let text = if has_run { "[]" } else { "null" };
+    // `close` may have written the record meanwhile.
+    let _tried_again = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+}
+
+fn earlier_daemons(marks: &Marks) -> Option<Vec<Process>> {
+    files::read_json(&marks.beside(RECORD))
+}
