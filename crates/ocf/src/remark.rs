@@ -4,6 +4,7 @@
 //! can be slow without holding anything up.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use corosync_cmap::Client;
@@ -165,25 +166,24 @@ pub(crate) fn never_reopened(parameters: &Parameters) -> Option<String> {
 /// What starts the daemon at a boot, although that is the agent's job.
 pub(crate) fn other_starter(parameters: &Parameters) -> Option<String> {
     let name = parameters.flavour.command();
-    parameters.rules.managed.then(|| started_at_boot(Path::new("/etc"), name))?
+    parameters.rules.managed.then(|| started_at_boot(Path::new("/"), name))?
 }
 
-fn started_at_boot(etc: &Path, name: &str) -> Option<String> {
-    let entries = |path: &str| std::fs::read_dir(etc.join(path)).into_iter().flatten().flatten();
-    let unit = format!("{name}.service");
-    let target = etc.join("systemd/system").join(&unit).read_link();
-    let is_masked = target.is_ok_and(|target| target == Path::new("/dev/null"));
-    let is_enabled = entries("systemd/system").any(|wants| wants.path().join(&unit).is_symlink());
-    if is_enabled && !is_masked {
+fn started_at_boot(root: &Path, name: &str) -> Option<String> {
+    // With `--root`, systemctl reads the files itself, and does not wait for systemd.
+    let state =
+        Command::new("systemctl").arg("--root").arg(root).args(["is-enabled", name]).output();
+    if state.is_ok_and(|state| state.stdout.starts_with(b"enabled")) {
         return Some(format!(
             "systemd starts {name} too: systemctl disable {name}, or set mode=roles"
         ));
     }
-    let link = (2..=5).flat_map(|level| entries(&format!("rc{level}.d"))).find(|link| {
-        let link = link.file_name();
-        link.to_str().is_some_and(|link| link.starts_with('S') && link.get(3..) == Some(name))
+    let directories = (2..=5).flat_map(|level| root.join(format!("etc/rc{level}.d")).read_dir());
+    let link = directories.flatten().flatten().map(|entry| entry.path()).find(|link| {
+        let file = link.file_name().unwrap_or_default().to_string_lossy();
+        file.starts_with('S') && file.get(3..) == Some(name) && link.exists()
     })?;
-    Some(format!("{} starts {name} too: disable it, or set mode=roles", link.path().display()))
+    Some(format!("{} starts {name} too: disable it, or set mode=roles", link.display()))
 }
 
 /// Only `start` checks that the rules can be protected, and a resource may be older than that check.
@@ -206,7 +206,7 @@ pub(crate) async fn no_fencing() -> Option<String> {
 #[cfg(test)]
 mod tests {
     use std::fs::{self, Permissions};
-    use std::os::unix::fs::PermissionsExt;
+    use std::os::unix::fs::{PermissionsExt, symlink};
 
     use super::*;
     use crate::parameters::WrongValues;
@@ -265,26 +265,18 @@ mod tests {
     }
 
     #[test]
-    fn a_masked_unit_starts_nothing() {
-        let etc = tempfile::tempdir().unwrap();
-        let units = etc.path().join("systemd/system");
-        fs::create_dir_all(units.join("multi-user.target.wants")).unwrap();
-        std::os::unix::fs::symlink(
-            "../ncs.service",
-            units.join("multi-user.target.wants/ncs.service"),
-        )
-        .unwrap();
-        assert!(started_at_boot(etc.path(), "ncs").is_some());
-        std::os::unix::fs::symlink("/dev/null", units.join("ncs.service")).unwrap();
-        assert_eq!(started_at_boot(etc.path(), "ncs"), None);
-    }
-
-    #[test]
-    fn an_init_script_is_another_controller() {
-        let etc = tempfile::tempdir().unwrap();
-        for (link, is_enabled) in [("K01ncs", false), ("S20ncsd", false), ("S99ncs", true)] {
-            crate::files::replace(&etc.path().join("rc3.d").join(link), b"", 0o755).unwrap();
-            assert_eq!(started_at_boot(etc.path(), "ncs").is_some(), is_enabled, "{link}");
+    fn an_init_script_is_another_controller_while_it_exists() {
+        let root = tempfile::tempdir().unwrap();
+        let links = root.path().join("etc/rc3.d");
+        crate::files::replace(&links.join("script"), b"", 0o755).unwrap();
+        for (link, target, is_enabled) in [
+            ("K01ncs", "script", false),
+            ("S20ncsd", "script", false),
+            ("S01ncs", "removed", false),
+            ("S99ncs", "script", true),
+        ] {
+            symlink(target, links.join(link)).unwrap();
+            assert_eq!(started_at_boot(root.path(), "ncs").is_some(), is_enabled, "{link}");
         }
     }
 }
