@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::daemon::{
-    Daemon, DaemonState, Mark, ha_port, is_starting, northbound, phases, processes, uplink,
+    Daemon, DaemonState, Mark, ha_port, is_starting, launcher, northbound, phases, processes,
+    uplink,
 };
 use crate::database::{Database, Moment};
 use crate::durability::Needs;
@@ -21,6 +22,9 @@ use crate::pacemaker::{self, Pacemaker, Score};
 use crate::parameters::Change;
 use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, TopologyReader};
+
+/// The internal action of the command `installation`.
+pub(crate) const REHEARSE_START: &str = "rehearse-start";
 
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
@@ -56,9 +60,7 @@ impl Agent {
     pub(crate) async fn run(&self, action: &str) -> Result<Outcome, Error> {
         let directory = &self.environment.run_directory;
         fs::create_dir_all(directory).map_err(Error::file(directory))?;
-        if first_close::is_required(&self.daemon.parameters) {
-            first_close::migrate(&self.daemon.marks, &self.environment.resource).await;
-        }
+        first_close::migrate(&self.daemon.marks, &self.environment.resource).await;
         if self.has(Mark::Paused) {
             // `pause` records nothing if it cannot learn the name of the node.
             self.warn(self.store.record_pause(&self.environment.node));
@@ -67,6 +69,7 @@ impl Agent {
             "start" => return self.start().await,
             "monitor" | "status" => return self.monitor().await,
             "promote" => return self.promote().await,
+            REHEARSE_START => self.rehearse_start().await?,
             "stop" => self.stop().await?,
             "demote" => self.demote().await?,
             "notify" => self.warn(self.notify().await),
@@ -124,15 +127,8 @@ impl Agent {
     /// with `mode=roles`, waits for it.
     async fn prepare(&self) -> Result<(), Error> {
         let Daemon { parameters, marks, .. } = &self.daemon;
-        // The supervisor could only log these errors.
-        let address = parameters.ha_address.as_deref();
-        let mut topology = TopologyReader::new(&self.environment.run_directory);
-        topology.read(&self.environment.node, address).await?;
-        if topology.has_estimated {
-            return Err(Error::UncertainNodes);
-        }
         self.store.inherit(&parameters.installation.database)?;
-        self.store.load()?;
+        self.check_node().await?;
         self.supervisor.kill().await?;
         let needs_launch = if parameters.rules.managed {
             self.shut_down(self.remaining() / 3).await?;
@@ -150,6 +146,30 @@ impl Agent {
         self.replace_supervisor().await?;
         self.warn(self.pacemaker.publish(None).await);
         Ok(())
+    }
+
+    /// Finds the errors that the supervisor could only log.
+    async fn check_node(&self) -> Result<(), Error> {
+        let address = self.daemon.parameters.ha_address.as_deref();
+        let mut topology = TopologyReader::new(&self.environment.run_directory);
+        topology.read(&self.environment.node, address).await?;
+        if topology.has_estimated {
+            return Err(Error::UncertainNodes);
+        }
+        self.store.load().map(drop)
+    }
+
+    /// Runs the checks of `start`, and neither changes the daemon nor takes its HA socket.
+    async fn rehearse_start(&self) -> Result<(), Error> {
+        self.check_node().await?;
+        if self.daemon.parameters.rules.managed {
+            // `start` has to look the user up, and to end a daemon that runs.
+            launcher::build(&self.daemon, self.daemon.parameters.start.as_ref(), &[], None).await?;
+            return processes::find(&self.daemon).await.map(drop);
+        }
+        let _subscription = self.daemon.orders.events().await?;
+        self.daemon.check_conditions().await?;
+        if self.is_database_missing().await { Err(Error::NoDatabase) } else { Ok(()) }
     }
 
     /// Records that the resource runs here, and with which parameters and durability.

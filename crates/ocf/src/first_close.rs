@@ -1,13 +1,14 @@
 //! Whether the command `close` has run since the boot, and before the daemon started.
 //!
 //! With `mode=roles`, nothing else keeps clients from a daemon that a service manager starts at a boot.
-//! The record lists the daemons that were already running at the first `close`. It holds `null` if the
-//! agent has run since the boot and `close` has not.
+//! The record lists the daemons that were already running at the first `close`. Until then, the record
+//! holds `null`.
 
 use std::fs::File;
 use std::io::Write;
 
 use crate::daemon::{Mark, Marks};
+use crate::environment::run_directory;
 use crate::error::Error;
 use crate::flavour::Flavour;
 use crate::parameters::Parameters;
@@ -16,7 +17,7 @@ use crate::{files, firewall, program};
 
 pub(crate) const RECORD: &str = "first-close";
 
-/// Whether the service manager has to run `close`. It may run `north_down` instead, if that is set.
+/// Whether the service manager has to run `close`. If `north_down` is set, the unit may run that instead.
 pub(crate) fn is_required(parameters: &Parameters) -> bool {
     let Parameters { ports, north_down, rules, .. } = parameters;
     !rules.managed && ports.is_some() && north_down.is_none() && !rules.stays_open
@@ -37,7 +38,16 @@ pub(crate) fn precedes(marks: &Marks, daemons: &[Process]) -> bool {
         .is_some_and(|earlier| !daemons.iter().any(|daemon| earlier.contains(daemon)))
 }
 
-/// Writes the record that 0.3.0 did not keep. Call this before the agent itself closes the node.
+/// The name of a resource for which `close` has run.
+pub(crate) fn any_resource() -> Option<String> {
+    run_directory("", |_| None).parent()?.read_dir().ok()?.flatten().find_map(|entry| {
+        let name = entry.file_name().into_string().ok()?;
+        let resource = name.strip_prefix("quorate-")?.strip_suffix(&format!(":{RECORD}"))?;
+        files::read_json::<Vec<Process>>(&entry.path()).map(|_| resource.to_owned())
+    })
+}
+
+/// Writes the record that 0.3.0 did not keep. Call this before closing the node.
 ///
 /// If there is no record, only 0.3.0 can have started the resource or left firewall rules since the boot.
 pub(crate) async fn migrate(marks: &Marks, resource: &str) {

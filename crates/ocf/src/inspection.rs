@@ -1,21 +1,24 @@
 //! The command `installation`: what the agent derives from this node's files, and from where.
 
+use std::env;
 use std::fmt::Display;
+use std::mem::replace;
 use std::path::Path;
-use std::time::Duration;
 
+use crate::agent::{Agent, REHEARSE_START};
+use crate::daemon::{Daemon, Marks, token};
+use crate::environment::Environment;
 use crate::flavour::Flavour;
-use crate::outcome::Outcome;
+use crate::log::Log;
 use crate::parameters::{PARAMETERS, Parameters, WrongValues};
-use crate::{lookup, validate};
-
-const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
+use crate::store::Store;
+use crate::{first_close, validate};
 
 /// Returns the table, and why a start would be refused. `words` are parameters, as `NAME=VALUE`.
 pub(crate) async fn inspect(
     flavour: Flavour,
     words: &[&str],
-) -> Result<(String, Option<Outcome>), String> {
+) -> Result<(String, Option<String>), String> {
     let parse = |word: &&str| match word.split_once('=') {
         Some((name, value)) if PARAMETERS.iter().any(|it| it.name == name) => {
             Ok((format!("OCF_RESKEY_{name}"), value.to_owned()))
@@ -27,15 +30,38 @@ pub(crate) async fn inspect(
     let parameters =
         Parameters::read(flavour, variable, WrongValues::Refused).map_err(|it| it.reason)?;
     let is_set = |name: &str| variable(&format!("OCF_RESKEY_{name}")).is_some();
-    let note = unresolved_user(&parameters).await.unwrap_or_default();
-    Ok((table(&parameters, is_set) + &note, validate::installation(&parameters).err()))
+    let resource = resource(&parameters);
+    let table = format!("{}resource: {resource}\n", table(&parameters, is_set));
+    Ok((table, rehearse_start(parameters, &resource, is_set("token")).await.err()))
 }
 
-/// Only a note: with `mode=roles`, the owner of the database may show the user too.
-async fn unresolved_user(parameters: &Parameters) -> Option<String> {
-    let user = parameters.installation.user.as_ref()?;
-    let error = lookup::uid(user, LOOKUP_LIMIT).await.err()?;
-    Some(format!("user {user} does not resolve: {error}\n"))
+/// The resource whose records count: the one that has used this database, or that `close` was run for.
+fn resource(parameters: &Parameters) -> String {
+    let default = parameters.flavour.agent();
+    let of_database = || Store::new(default).of_database(&parameters.installation.database);
+    let named = env::var("OCF_RESOURCE_INSTANCE").ok().or_else(|| Some(of_database()?.resource()));
+    named.or_else(first_close::any_resource).unwrap_or_else(|| default.to_owned())
+}
+
+async fn rehearse_start(
+    parameters: Parameters,
+    resource: &str,
+    has_token: bool,
+) -> Result<(), String> {
+    if !has_token || parameters.token_file.is_some() {
+        token(&parameters).map_err(|error| error.to_string())?;
+    }
+    validate::start(&parameters, &Store::new(resource)).await.map_err(|refusal| refusal.reason)?;
+    let variable = |name: &str| (name == "OCF_RESOURCE_INSTANCE").then(|| resource.to_owned());
+    let mut environment = Environment::read(variable).map_err(|refusal| refusal.reason)?;
+    // The real run directory must not learn to trust the users of these parameters.
+    let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let marks = Marks::new(&replace(&mut environment.run_directory, scratch.path().to_owned()));
+    let log = Log::open(&environment);
+    let mut daemon = Daemon::new(parameters, &environment, &log);
+    daemon.marks = marks;
+    let rehearsed = Agent::new(environment, daemon, log).run(REHEARSE_START).await;
+    rehearsed.map(drop).map_err(|error| error.to_string())
 }
 
 fn table(parameters: &Parameters, is_set: impl Fn(&str) -> bool) -> String {
@@ -98,7 +124,7 @@ mod tests {
             format!("confd_dir={}", directory.path().display()),
         );
         let (table, problem) =
-            inspect(Flavour::Confd, &[&conf, &root, "addr=[::1]"]).await.unwrap();
+            inspect(Flavour::Confd, &[&conf, &root, "addr=[::1]", "token=a secret"]).await.unwrap();
         for line in [
             "ha_address: 192.0.2.7 (from the configuration)",
             "IPC endpoints: [::1]:4565 (from the parameter)",
@@ -106,21 +132,7 @@ mod tests {
         ] {
             assert!(table.lines().any(|it| it == line), "{table}");
         }
-        assert!(problem.unwrap().reason.contains("bin/confd"));
+        assert!(problem.unwrap().contains("bin/confd"));
         assert!(inspect(Flavour::Confd, &["colour=red"]).await.unwrap_err().contains("colour"));
-    }
-
-    #[tokio::test]
-    async fn a_user_that_does_not_resolve_is_reported() {
-        for (user, resolves) in [("no-such-user", false), ("nobody", true), ("54321", true)] {
-            let parameters = [&format!("user={user}"), "mode=roles", "read_only=true"];
-            let (table, _) = inspect(Flavour::Nso, &parameters).await.unwrap();
-            assert!(table.contains(&format!("user: {user} (from the parameter)\n")), "{table}");
-            assert_eq!(
-                table.contains(&format!("user {user} does not resolve")),
-                !resolves,
-                "{table}"
-            );
-        }
     }
 }

@@ -60,7 +60,7 @@ pub(crate) async fn run(words: &[String]) -> Option<ExitCode> {
             let inspected = inspect(Flavour::of(Path::new(agent)), parameters).await;
             exit(inspected.and_then(|(table, problem)| {
                 print!("{table}");
-                problem.map_or(Ok(()), |it| Err(format!("a start would fail: {}", it.reason)))
+                problem.map_or(Ok(()), |reason| Err(format!("a start would fail: {reason}")))
             }))
         }
         ["pause", resource] => exit(pause(resource).await),
@@ -174,9 +174,11 @@ async fn node_name(supervisor: &SupervisorClient) -> Result<String, Error> {
 async fn close(resource: &str, ports: &Ports) -> Result<(), Error> {
     let directory = run_directory(resource);
     let ports = ports.union(&Unlisted::new(&directory, Store::new(resource)).remembered());
+    let marks = Marks::new(&directory);
+    first_close::migrate(&marks, resource).await;
     firewall::apply(resource, Some(&ports), None).await?;
     Store::new(resource).inspect()?;
-    first_close::record(&Marks::new(&directory))
+    first_close::record(&marks)
 }
 
 fn is_started(resource: &str) -> bool {

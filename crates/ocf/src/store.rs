@@ -124,14 +124,17 @@ impl Store {
 
     /// Takes over the state that belongs to this database, if the resource was renamed.
     pub(crate) fn inherit(&self, database: &Database) -> Result<(), Error> {
-        let Some(root) = self.0.parent().filter(|_| !self.0.exists()) else { return Ok(()) };
-        let others = fs::read_dir(root).into_iter().flatten().flatten();
-        let is_owner =
-            |other: &Self| other.identity().is_ok_and(|it| it.is_some_and(|it| database.has(&it)));
-        match others.map(|entry| Self(entry.path())).find(is_owner) {
+        match self.of_database(database).filter(|_| !self.0.exists()) {
             Some(owner) => fs::rename(&owner.0, &self.0).map_err(Error::file(&self.0)),
             None => Ok(()),
         }
+    }
+
+    /// The state that belongs to this database, under whichever name of a resource.
+    pub(crate) fn of_database(&self, database: &Database) -> Option<Self> {
+        let mut all =
+            fs::read_dir(self.0.parent()?).ok()?.flatten().map(|entry| Self(entry.path()));
+        all.find(|store| store.identity().ok().flatten().is_some_and(|known| database.has(&known)))
     }
 
     pub(crate) fn load(&self) -> Result<Stored, Error> {
@@ -212,7 +215,7 @@ impl Store {
         }
     }
 
-    fn resource(&self) -> String {
+    pub(crate) fn resource(&self) -> String {
         self.0.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 

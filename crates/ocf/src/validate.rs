@@ -45,7 +45,7 @@ pub(crate) async fn start(parameters: &Parameters, store: &Store) -> Result<(), 
 }
 
 /// Checks what the daemon needs on this node to start and to take part in HA.
-pub(crate) fn installation(parameters: &Parameters) -> Result<(), Outcome> {
+fn installation(parameters: &Parameters) -> Result<(), Outcome> {
     refuse(Code::Configured, remark::never_reopened(parameters))?;
     refuse(Code::Installed, program(parameters))?;
     refuse(Code::Installed, configuration(parameters))?;
@@ -177,21 +177,15 @@ fn firewall(parameters: &Parameters) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parameters::WrongValues;
 
     #[test]
     fn what_is_missing_on_the_node_is_named() {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
         let problem = || {
-            let variable = |name: &str| match name {
-                "OCF_RESKEY_confd_dir" => Some(path("")),
-                "OCF_RESKEY_conf" => Some(path("confd.conf")),
-                "OCF_RESKEY_durability" => Some("normal".to_owned()),
-                _ => None,
-            };
-            let parameters =
-                Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
+            let [root, conf] = ["", "confd.conf"].map(path);
+            let set = [("confd_dir", &*root), ("conf", &*conf), ("durability", "normal")];
+            let parameters = Parameters::of_test(Flavour::Confd, &set);
             let outcome = installation(&parameters).err()?;
             assert_eq!(outcome.code, Code::Installed);
             Some(outcome.reason)
@@ -214,10 +208,7 @@ mod tests {
 
     #[test]
     fn a_hook_that_cannot_be_run_is_named() {
-        let with = |command: &str| {
-            let variable = |name: &str| (name == "OCF_RESKEY_north_up").then(|| command.to_owned());
-            hooks(&Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap())
-        };
+        let with = |command| hooks(&Parameters::of_test(Flavour::Confd, &[("north_up", command)]));
         assert_eq!(with("sh -c true"), Ok(()));
         assert_eq!(with("/bin/sh -c true"), Ok(()));
         for command in ["/opt/missing up", "/etc/passwd up", "no-such-program"] {
@@ -286,11 +277,8 @@ mod tests {
 
     /// `set` has words such as `name=value`.
     fn nso_with(set: &str) -> Parameters {
-        let variable = |name: &str| {
-            let prefix = format!("{}=", name.strip_prefix("OCF_RESKEY_")?);
-            set.split(' ').find_map(|it| it.strip_prefix(&prefix)).map(str::to_owned)
-        };
-        Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap()
+        let set = Vec::from_iter(set.split(' ').filter_map(|word| word.split_once('=')));
+        Parameters::of_test(Flavour::Nso, &set)
     }
 
     #[test]

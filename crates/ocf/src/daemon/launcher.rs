@@ -44,7 +44,7 @@ pub(super) async fn run(
 }
 
 /// The vendor's command with these options, or else `custom`, the operator's replacement.
-pub(super) async fn build(
+pub(crate) async fn build(
     daemon: &Daemon,
     custom: Option<&Words>,
     options: &[String],
