@@ -645,13 +645,10 @@ fn stranger_that_takes_the_port_of_a_dead_daemon_gets_nothing() {
     assert_listener_is_untouched();
 }
 
-/// Starts a daemon of the stranger on TCP, although the installation shows another user.
-fn start_service_of_another_user() {
+/// Starts a daemon of the stranger on TCP, with a database that the installation does not show.
+fn start_service_from_another_file() {
     write_configuration("other.conf", "other", ON_TCP);
-    NODE.sh(&format!(
-        "chown {OWNER} /opt/nso/cdb; {} /opt/nso/bin/ncs -c /opt/nso/other.conf",
-        as_user(STRANGER)
-    ));
+    NODE.sh(&format!("{} /opt/nso/bin/ncs -c /opt/nso/other.conf", as_user(STRANGER)));
 }
 
 fn file_that_anyone_could_create_earns_no_token() {
@@ -673,7 +670,8 @@ fn primary_of_an_unknown_user_is_not_left_running() {
         (Agent("user=no-such-user"), "true"),
     ] {
         reset();
-        start_service_of_another_user();
+        NODE.sh(&format!("chown {OWNER} /opt/nso/cdb"));
+        start_service_from_another_file();
         NODE.sh(&format!("{ORDER} --server-uid 65534 be-primary n1; cd /opt/nso; {slip}"));
         assert_names_remedy(agent.call("monitor"), 1);
         if agent.0 == ROLES.0 {
@@ -703,22 +701,19 @@ fn started_daemon_of_an_unknown_user_is_ended() {
     agent.assert_stops();
 }
 
+/// Only a daemon of root needs no parameter then.
 fn new_node_that_shows_no_user_asks_for_one() {
-    for prepare in ["chmod 775", "chmod 757", "rmdir"] {
+    for prepare in ["chmod 775", "chmod 757"] {
+        reset();
         NODE.sh(&format!("{prepare} /opt/nso/cdb"));
-        assert_user_is_asked_for();
-    }
-}
+        start_service("root");
+        ROLES.start_as_primary();
 
-fn assert_user_is_asked_for() {
-    for agent in [ROLES, CUSTOM] {
-        agent.assert_returns("monitor", 7);
-        for action in ["validate-all", "start"] {
-            let (status, reason) = agent.call(action);
-            assert_eq!((status, reason.contains("parameter user")), (5, true), "{reason}");
-        }
-        agent.assert_stops();
-        Agent(&format!("{} user=root", agent.0)).assert_returns("validate-all", 0);
+        reset();
+        NODE.sh(&format!("{prepare} /opt/nso/cdb"));
+        start_service_from_another_file();
+        assert_names_remedy(ROLES.call("start"), 1);
+        ROLES.assert_returns("stop", 0);
     }
 }
 

@@ -51,7 +51,7 @@ async fn rehearse_start(
     if !has_token || parameters.token_file.is_some() {
         token(&parameters).map_err(|error| error.to_string())?;
     }
-    validate::start(&parameters, &Store::new(resource)).await.map_err(|refusal| refusal.reason)?;
+    validate::start(&parameters).await.map_err(|refusal| refusal.reason)?;
     let variable = |name: &str| (name == "OCF_RESOURCE_INSTANCE").then(|| resource.to_owned());
     let mut environment = Environment::read(variable).map_err(|refusal| refusal.reason)?;
     // The real run directory must not learn to trust the users of these parameters.

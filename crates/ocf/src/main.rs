@@ -58,7 +58,6 @@ use crate::flavour::Flavour;
 use crate::log::Log;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Parameters, WrongValues};
-use crate::store::Store;
 
 fn main() -> ExitCode {
     let mut words = std::env::args();
@@ -114,12 +113,11 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
             eprintln!("warning: {warning}");
         }
     }
-    let store = Store::new(&environment.resource);
     match action {
         "validate-all" => {
-            return validate::validate(&parameters, &store).await.map(|()| Code::Success.into());
+            return validate::validate(&parameters).await.map(|()| Code::Success.into());
         }
-        "start" => validate::start(&parameters, &store).await?,
+        "start" => validate::start(&parameters).await?,
         _ => durability::keep(&mut parameters, &Marks::new(&environment.run_directory)),
     }
     if !rustix::process::geteuid().is_root() {

@@ -259,7 +259,7 @@ impl Store {
     }
 
     /// The database that the last check has looked at. `None` on a new node.
-    pub(crate) fn last_database(&self) -> Option<Database> {
+    fn last_database(&self) -> Option<Database> {
         Some(self.identity().ok()??.database())
     }
 

@@ -10,12 +10,11 @@ use crate::firewall::Protocol;
 use crate::flavour::Flavour;
 use crate::outcome::{Code, Outcome};
 use crate::parameters::{Gate, Parameters};
-use crate::store::Store;
 use crate::{command, firewall, remark};
 
 /// The action `validate-all`.
-pub(crate) async fn validate(parameters: &Parameters, store: &Store) -> Result<(), Outcome> {
-    start(parameters, store).await?;
+pub(crate) async fn validate(parameters: &Parameters) -> Result<(), Outcome> {
+    start(parameters).await?;
     hooks(parameters)?;
     refuse(Code::Installed, unset_tls_file(parameters))?;
     refuse(Code::Configured, remark::no_fencing().await)
@@ -32,9 +31,8 @@ pub(crate) fn consistency(parameters: &Parameters) -> Result<(), Outcome> {
 
 /// The checks of `start`. What the default of `durability` needs counts as missing on this node
 /// alone, so that Pacemaker leaves the resource running on the others.
-pub(crate) async fn start(parameters: &Parameters, store: &Store) -> Result<(), Outcome> {
+pub(crate) async fn start(parameters: &Parameters) -> Result<(), Outcome> {
     installation(parameters)?;
-    refuse(Code::Installed, unknown_user(parameters, store))?;
     // Only root can ask the kernel.
     if !parameters.rules.strict || !rustix::process::geteuid().is_root() {
         return Ok(());
@@ -63,16 +61,6 @@ fn refuse(code: Code, problem: Option<String>) -> Result<(), Outcome> {
 
 fn strict(parameters: &Parameters, needs: fn(&Parameters) -> Needs) -> Option<String> {
     needs(parameters).refusal().filter(|_| parameters.rules.strict)
-}
-
-/// The agent would refuse the daemon of a new node, and could not stop it. A node that has run before
-/// may have a daemon of root, whose database was deleted.
-fn unknown_user(parameters: &Parameters, store: &Store) -> Option<String> {
-    let Parameters { installation, rules, start, trusts_any_listener, .. } = parameters;
-    let is_chosen = rules.managed && start.is_none();
-    let is_known = is_chosen || *trusts_any_listener || !installation.users.is_empty();
-    (!is_known && store.last_database().is_none())
-        .then(|| "nothing shows the daemon's user: set the parameter user or ipc_users".to_owned())
 }
 
 fn program(parameters: &Parameters) -> Option<String> {
