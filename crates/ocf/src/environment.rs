@@ -1,6 +1,6 @@
 //! What Pacemaker tells an action, beside the parameters of the resource.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::notification::Notification;
@@ -66,6 +66,16 @@ impl Environment {
             log_file: variable("HA_LOGFILE").map(PathBuf::from),
             resource,
         })
+    }
+
+    /// The environment without Pacemaker. `run` takes the place of `/run/resource-agents`.
+    pub(crate) fn of_command(resource: &str, run: &Path) -> Self {
+        let variable = |name: &str| match name {
+            "OCF_RESOURCE_INSTANCE" => Some(resource.to_owned()),
+            "HA_RSCTMP" => run.to_str().map(str::to_owned),
+            _ => None,
+        };
+        Self::read(variable).expect("the resource is named")
     }
 }
 

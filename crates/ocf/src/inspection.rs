@@ -2,12 +2,11 @@
 
 use std::env;
 use std::fmt::Display;
-use std::mem::replace;
 use std::path::Path;
 
 use crate::agent::{Agent, REHEARSE_START};
 use crate::daemon::{Daemon, Marks, token};
-use crate::environment::Environment;
+use crate::environment::{Environment, run_directory};
 use crate::flavour::Flavour;
 use crate::log::Log;
 use crate::parameters::{PARAMETERS, Parameters, WrongValues};
@@ -52,14 +51,12 @@ async fn rehearse_start(
         token(&parameters).map_err(|error| error.to_string())?;
     }
     validate::start(&parameters).await.map_err(|refusal| refusal.reason)?;
-    let variable = |name: &str| (name == "OCF_RESOURCE_INSTANCE").then(|| resource.to_owned());
-    let mut environment = Environment::read(variable).map_err(|refusal| refusal.reason)?;
     // The real run directory must not learn to trust the users of these parameters.
     let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let marks = Marks::new(&replace(&mut environment.run_directory, scratch.path().to_owned()));
+    let environment = Environment::of_command(resource, scratch.path());
     let log = Log::open(&environment);
     let mut daemon = Daemon::new(parameters, &environment, &log);
-    daemon.marks = marks;
+    daemon.marks = Marks::new(&run_directory(resource, |name| env::var(name).ok()));
     let rehearsed = Agent::new(environment, daemon, log).run(REHEARSE_START).await;
     rehearsed.map(drop).map_err(|error| error.to_string())
 }

@@ -326,19 +326,15 @@ mod tests {
     use quorate_fixtures::confd::{FakeConfd, Greeting};
 
     use super::*;
-    use crate::parameters::WrongValues;
 
     #[tokio::test]
     async fn a_daemon_is_never_given_an_empty_token() {
         let fake = FakeConfd::builder().tcp("127.0.0.1:0").start().await.unwrap();
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("secret");
-        let variable = |name: &str| match name {
-            "OCF_RESKEY_addr" => Some(fake.tcp_addr()?.to_string()),
-            "OCF_RESKEY_token_file" => Some(file.to_str()?.to_owned()),
-            _ => None,
-        };
-        let parameters = Parameters::read(Flavour::Confd, variable, WrongValues::Refused).unwrap();
+        let address = fake.tcp_addr().unwrap().to_string();
+        let set = [("addr", &*address), ("token_file", file.to_str().unwrap())];
+        let parameters = Parameters::of_test(Flavour::Confd, &set);
         // Each action and each supervisor has its own.
         let orders = || Orders::without_token(&parameters, directory.path());
         let why = orders().status().await.unwrap_err().to_string();

@@ -7,15 +7,15 @@ use std::path::Path;
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
-use std::{fs, panic, thread};
+use std::{fs, thread};
 
 use procfs::process::{self, Stat, all_processes};
 use procfs::{Current, Uptime, ticks_per_second};
 use rustix::process::getpid;
-use tokio::task::spawn_blocking;
 
 use crate::error::Error;
 use crate::process::Process;
+use crate::task::blocking;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -43,8 +43,7 @@ pub(super) async fn find(
     run_directory: &Path,
 ) -> Result<Vec<Process>, Error> {
     let (tag, since) = (Tag { name: name.into(), value: value.into() }, first_tick(run_directory));
-    let found = spawn_blocking(move || scan(&tag, since)).await;
-    found.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
+    blocking(move || scan(&tag, since)).await
 }
 
 fn scan(tag: &Tag, since: Option<u64>) -> Result<Vec<Process>, Error> {

@@ -18,12 +18,7 @@ fn daemon(set: &[(&str, &str)]) -> (Daemon, TempDir, tokio::net::TcpSocket) {
     let root = tempfile::tempdir().unwrap();
     let reserved = tokio::net::TcpSocket::new_v4().unwrap();
     reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let variable = |name: &str| match name {
-        "OCF_RESOURCE_INSTANCE" => Some("app".to_owned()),
-        "HA_RSCTMP" => root.path().to_str().map(str::to_owned),
-        _ => None,
-    };
-    let environment = Environment::read(variable).unwrap();
+    let environment = Environment::of_command("app", root.path());
     files::replace(&environment.run_directory.join("token"), b"a secret", 0o600).unwrap();
     let mut parameters = Parameters::of_test(Flavour::Confd, set);
     let tcp = Endpoint::localhost(reserved.local_addr().unwrap().port());

@@ -50,7 +50,7 @@ use crate::error::Error;
 use crate::firewall::Protocol;
 use crate::flavour::Flavour;
 use crate::log::Log;
-use crate::parameters::{Change, Parameters, WrongValues};
+use crate::parameters::{Change, Parameters};
 use crate::process::Process;
 use crate::report::{Report, Role};
 use crate::store::Store;
@@ -95,14 +95,10 @@ fn open(root: &TempDir) -> (Store, Database) {
 
 /// An NSO whose run directory is in `root`. NSO's defaults differ from what the files say.
 fn nso(root: &TempDir, address: Option<String>) -> Daemon {
-    let variable = |name: &str| match name {
-        "OCF_RESOURCE_INSTANCE" => Some("app".to_owned()),
-        "HA_RSCTMP" | "OCF_RESKEY_ncs_dir" => root.path().to_str().map(str::to_owned),
-        "OCF_RESKEY_addr" => address.clone(),
-        _ => None,
-    };
-    let parameters = Parameters::read(Flavour::Nso, variable, WrongValues::Refused).unwrap();
-    Daemon::new(parameters, &Environment::read(variable).unwrap(), &Log::discarding())
+    let set =
+        [("ncs_dir", root.path().to_str().unwrap()), ("addr", address.as_deref().unwrap_or(""))];
+    let parameters = Parameters::of_test(Flavour::Nso, &set);
+    Daemon::new(parameters, &Environment::of_command("app", root.path()), &Log::discarding())
 }
 
 #[test]
@@ -385,12 +381,7 @@ fn guessing_nso(root: &TempDir, port: SocketAddr) -> Daemon {
     parameters.start = Some(vec!["launch".to_owned()]);
     parameters.installation.users = vec!["1".to_owned()];
     parameters.installation.endpoints = vec![Endpoint::localhost(port.port())];
-    let variable = |name: &str| match name {
-        "OCF_RESOURCE_INSTANCE" => Some("app".to_owned()),
-        "HA_RSCTMP" => root.path().to_str().map(str::to_owned),
-        _ => None,
-    };
-    Daemon::new(parameters, &Environment::read(variable).unwrap(), &Log::discarding())
+    Daemon::new(parameters, &Environment::of_command("app", root.path()), &Log::discarding())
 }
 
 #[tokio::test]
