@@ -4,11 +4,12 @@
 use quorate_fixtures::live::available;
 
 use crate::cluster::wait_until;
-use crate::default_socket::{
-    Agent, ISOLATED, NODE, ON_SOCKET, RUN_DIRECTORY, SOCKET, configure, end_all, start_proxy,
-    start_service, try_each,
-};
 use crate::lab;
+use crate::listeners::start_proxy;
+use crate::nso_node::{
+    Agent, ISOLATED, NODE, ON_SOCKET, RUN_DIRECTORY, SOCKET, configure, end_all, start_service,
+    try_each,
+};
 
 const STRICT: Agent<'_> = Agent("mode=roles northbound_ports=2022 durability=strict");
 

@@ -7,12 +7,14 @@ use quorate_fixtures::live::available;
 
 use crate::cluster::wait_until;
 use crate::conventions::AGENT;
-use crate::default_socket::{
-    Agent, NODE, OWNER, RUN_DIRECTORY, SOCKET, as_user, assert_listener_is_untouched,
-    assert_nothing_was_received, configure, end_all, listen_at_path, listen_at_port,
-    redirect_port_4600, start_proxy, start_service, try_each,
-};
 use crate::lab;
+use crate::listeners::{
+    assert_listener_is_untouched, assert_nothing_was_received, listen_at_path, listen_at_port,
+    redirect_port_4600, start_proxy,
+};
+use crate::nso_node::{
+    Agent, NODE, OWNER, RUN_DIRECTORY, SOCKET, as_user, configure, end_all, start_service, try_each,
+};
 
 const RELEASED: &str = "/opt/released/nso";
 

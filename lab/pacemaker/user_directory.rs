@@ -9,8 +9,8 @@ use quorate_fixtures::live::available;
 use crate::application::Application;
 use crate::cluster::{Cluster, Kind, wait_until};
 use crate::conventions::{AGENT, stop_application};
-use crate::default_socket::listen_at_port;
 use crate::lab;
+use crate::listeners::listen_at_port;
 use crate::node::Node;
 
 const NODE: Node = Node(1);
