@@ -32,8 +32,10 @@ pub(crate) enum Application {
     OnDemand,
     /// With ticks that time out before corosync does, against the guide's advice.
     ShortTicks,
-    /// With the previous release's agent, until a scenario upgrades it.
+    /// With the released agent, until a scenario upgrades it.
     Released,
+    /// The same with `mode=roles`.
+    ReleasedService,
     /// `ocf:quorate:nso` on a system install, with only `token_file`, `bootstrap` and `durability=normal`.
     Nso,
     /// The same with `read_only=true`.
@@ -53,6 +55,7 @@ impl fmt::Display for Application {
             Self::OnDemand => "ConfD on demand",
             Self::ShortTicks => "ConfD with short ticks",
             Self::Released => "ConfD with the released agent",
+            Self::ReleasedService => "ConfD as a service of the released agent",
             Self::Nso => "NSO",
             Self::NsoReadOnly => "NSO, read-only",
             Self::NsoStrict => "NSO, strict",
@@ -82,6 +85,7 @@ impl Application {
             Self::OnDemand => "confd-on-demand",
             Self::ShortTicks => "confd-short-ticks",
             Self::Released => "confd-released",
+            Self::ReleasedService => "confd-released-service",
             Self::Nso => "nso",
             Self::NsoReadOnly => "nso-read-only",
             Self::NsoStrict => "nso-strict",

@@ -371,7 +371,7 @@ fn start_that_fails_at_once(agent: &Agent<'_>) {
 fn database_of_a_service(agent: &Agent<'_>) {
     let agent = agent.with("mode", "roles").with("northbound_ports", "2022").with("join_wait", "0");
     let launch = format!("{CONFD} -c {CONFIGURATION}");
-    agent.node.sh(&launch);
+    agent.node.sh(&format!("quorate-confd-ocf close hand 2022; {launch}"));
     agent.start_as_primary();
     for (damage, is_intact) in [
         ("quorate-confd-ocf close hand 2022", true),

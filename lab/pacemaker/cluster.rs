@@ -38,6 +38,7 @@ impl Kind {
             (Application::OnDemand, 3),
             (Application::ShortTicks, 3),
             (Application::Released, 3),
+            (Application::ReleasedService, 3),
             (Application::Nso, 3),
             (Application::NsoReadOnly, 3),
             (Application::NsoStrict, 3),

@@ -19,12 +19,16 @@ const WITHOUT_TICKS: &str = "<ha><tick-timeout>PT0S</tick-timeout></ha>";
 
 const UNIT: &str = "/etc/systemd/system/ncs.service";
 
+/// What the unit runs before it starts the daemon.
+const CLOSE: &str = "quorate-confd-ocf close hand 2022";
+
+const NOT_CLOSED: &str = "close in ExecStartPre";
 const RESTART: &str = "a restart of the daemon";
 const HOST_NETWORK: &str = "give it the host's network";
 
 #[test]
 fn agent_starts_only_what_it_can_guard() {
-    if available(&["corosync", "pacemakerd", "nft", "perl"]) {
+    if available(&["corosync", "pacemakerd", "nft", "perl", "systemctl"]) {
         lab::run_inside("conditions::agent_starts_only_what_it_can_guard", false, || {
             let situations: [fn(); _] = [
                 daemon_with_older_settings_is_refused,
@@ -38,23 +42,18 @@ fn agent_starts_only_what_it_can_guard() {
                 unlisted_port_is_closed_when_the_start_returns,
                 other_port_of_a_proxy_stays_open,
                 ha_port_from_the_daemons_environment_stays_open,
-                unit_that_does_not_close_the_node_is_refused,
+                daemon_that_started_without_close_is_refused,
+                daemon_that_started_without_close_goes_on_if_it_is_primary,
+                script_may_run_close_and_become_the_daemon,
                 enabled_unit_is_refused_if_the_agent_starts_the_daemon,
+                unknown_user_is_refused_if_the_agent_starts_the_daemon,
             ];
             try_each(situations, |situation| {
-                NODE.sh(&format!("rm -f {UNIT} /etc/systemd/system/*/ncs.service"));
+                NODE.sh(&format!("rm -f {UNIT} /etc/systemd/system/*/ncs.service; {CLOSE}"));
                 situation();
             });
         });
     }
-}
-
-/// The stop that follows must not get the node fenced.
-#[track_caller]
-fn assert_refuses(agent: Agent<'_>, remedy: &str) {
-    let (status, reason) = agent.call("start");
-    assert!(matches!(status, 1 | 5) && reason.contains(remedy), "{status} {reason}");
-    agent.assert_returns("stop", 0);
 }
 
 /// The daemon is made primary by hand, and the agent adopts it.
@@ -97,10 +96,10 @@ fn daemon_with_older_settings_is_refused_behind_a_proxy() {
 
 fn assert_needs_one_restart(agent: Agent<'_>) {
     turn_ticks_off_in_the_file();
-    assert_refuses(agent, RESTART);
+    agent.assert_cannot_start(RESTART);
     end_service();
     start_service("root");
-    agent.start_as_primary();
+    agent.assert_can_start();
     configure(&format!("{WITHOUT_TICKS}<!-- unrelated -->"));
     assert_eq!(agent.call("inspect").1, "");
     agent.assert_returns("stop", 0);
@@ -116,7 +115,7 @@ fn start_command_that_turns_ticks_on_is_refused() {
     configure("<ha><tick-timeout>${TICK:-PT0S}</tick-timeout></ha>");
     NODE.sh("sed -i 's/exec/TICK=PT5S &/' /opt/nso/launch");
     let agent = Agent("start_command=/opt/nso/launch northbound_ports=2022 durability=strict");
-    assert_refuses(agent, "PT0S");
+    agent.assert_start_fails("PT0S");
     assert_eq!(NODE.run(&["pidof", "ncs"]), None);
 }
 
@@ -128,8 +127,8 @@ fn start_isolated_service() {
 /// Only strict durability needs the firewall if something else closes the node.
 fn daemon_in_another_network_is_refused() {
     start_isolated_service();
-    assert_refuses(NORMAL, HOST_NETWORK);
-    assert_refuses(Agent(&format!("{} read_only=true", STRICT.0)), HOST_NETWORK);
+    NORMAL.assert_cannot_start(HOST_NETWORK);
+    Agent(&format!("{} read_only=true", STRICT.0)).assert_cannot_start(HOST_NETWORK);
     for means in ["read_only=true", "north_down=true north_up=true"] {
         let parameters = format!("{} {means}", NORMAL.0);
         Agent(&parameters).assert_returns("start", 0);
@@ -152,7 +151,7 @@ fn daemon_in_another_network_is_refused_behind_dnat() {
             nsenter --net=/run/netns/box /opt/nso/bin/ncs -c /opt/nso/ncs.conf) &>/dev/null &"
     ));
     let parameters = format!("{} addr={}:4600 ipc_users=any", NORMAL.0, NODE.address());
-    assert_refuses(Agent(&parameters), HOST_NETWORK);
+    Agent(&parameters).assert_start_fails(HOST_NETWORK);
 }
 
 fn daemon_in_another_network_goes_on_if_it_is_primary() {
@@ -181,7 +180,7 @@ fn unlisted_port_outlasts_a_reboot() {
     start_service_at_port_2023();
     assert_goes_on_and_warns(NORMAL, "2023/tcp: add that to northbound_ports");
     end_all();
-    NODE.sh(&format!("rm -rf {RUN_DIRECTORY}*; quorate-confd-ocf close hand 2022"));
+    NODE.sh(&format!("rm -rf {RUN_DIRECTORY}*; {CLOSE}"));
     assert_eq!(blocked([2022, 2023]), [true, true]);
 }
 
@@ -192,7 +191,7 @@ fn assert_stays_open(port: u16) {
     for _ in 0..2 {
         NORMAL.assert_returns("stop", 0);
         assert_eq!(blocked([2022, port]), [true, false]);
-        NODE.sh(&format!("rm -rf {RUN_DIRECTORY}*; quorate-confd-ocf close hand 2022"));
+        NODE.sh(&format!("rm -rf {RUN_DIRECTORY}*; {CLOSE}"));
         assert_eq!(blocked([2022, port]), [true, false]);
         NORMAL.start_as_primary();
     }
@@ -208,31 +207,67 @@ fn other_port_of_a_proxy_stays_open() {
 fn ha_port_from_the_daemons_environment_stays_open() {
     configure(&format!("{WITHOUT_TICKS}<ha><port>${{HA_PORT:-4570}}</port></ha>"));
     NODE.sh("HA_PORT=4580 /opt/nso/bin/ncs -c /opt/nso/ncs.conf");
-    assert_refuses(STRICT, "ha_port=4580");
+    STRICT.assert_cannot_start("ha_port=4580");
     assert_stays_open(4580);
 }
 
-fn install_unit() {
-    NODE.sh(&format!("install -D <(echo [Service]; echo ExecStart=/opt/nso/bin/ncs) {UNIT}"));
+/// Clears what a reboot clears.
+fn forget_close() {
+    NODE.sh(&format!("rm -rf {RUN_DIRECTORY}*; nft flush ruleset"));
 }
 
-fn unit_that_does_not_close_the_node_is_refused() {
-    install_unit();
+/// Neither the rules that the failed start leaves nor a later `close` make up for it.
+fn daemon_that_started_without_close_is_refused() {
+    forget_close();
     start_service("root");
-    assert_goes_on_and_warns(NORMAL, "close in ExecStartPre");
-    assert_refuses(NORMAL, "close in ExecStartPre");
-    NODE.sh(&format!("echo ExecStartPre=+/opt/nso/nso close hand 2022 >>{UNIT}"));
-    NORMAL.start_as_primary();
+    for attempt in ["true", "true", CLOSE] {
+        NODE.sh(attempt);
+        NORMAL.assert_cannot_start(NOT_CLOSED);
+        assert_eq!(blocked([2022]), [true]);
+    }
+    end_service();
+    NODE.sh(CLOSE);
+    start_service("root");
+    // As by hand, after a reload of the firewall in a standby.
+    NODE.sh(&format!("nft flush ruleset; {CLOSE}"));
+    NORMAL.assert_can_start();
+}
+
+fn daemon_that_started_without_close_goes_on_if_it_is_primary() {
+    forget_close();
+    start_service("root");
+    assert_goes_on_and_warns(NORMAL, NOT_CLOSED);
+    NORMAL.assert_cannot_start(NOT_CLOSED);
+}
+
+/// The daemon's process is then older than `close`.
+fn script_may_run_close_and_become_the_daemon() {
+    forget_close();
+    NODE.sh(&format!(
+        "sh -c '{CLOSE}; exec /opt/nso/bin/ncs --foreground -c /opt/nso/ncs.conf' &>/dev/null &"
+    ));
+    wait_until("the daemon listens", || !NODE.sh("ss -Htl sport 4569").is_empty());
+    NORMAL.assert_can_start();
 }
 
 fn enabled_unit_is_refused_if_the_agent_starts_the_daemon() {
     const WANTS: &str = "/etc/systemd/system/multi-user.target.wants";
     let agent = Agent("northbound_ports=2022");
-    install_unit();
-    NODE.sh(&format!("mkdir -p {WANTS}; ln -s {UNIT} {WANTS}"));
+    let unit = r"[Service]\nExecStart=/opt/nso/bin/ncs\n[Install]\nWantedBy=multi-user.target\n";
+    NODE.sh(&format!("mkdir -p {WANTS}; printf '{unit}' >{UNIT}; ln -s {UNIT} {WANTS}"));
     start_service("root");
     assert_goes_on_and_warns(agent, "systemctl disable ncs");
-    assert_refuses(agent, "systemctl disable ncs");
-    NODE.sh(&format!("rm {WANTS}/ncs.service"));
-    agent.start_as_primary();
+    agent.assert_cannot_start("systemctl disable ncs");
+    let masked = format!("ln -sf /dev/null {UNIT}");
+    let removed = format!("rm {UNIT}; mkdir -p /etc/rc3.d; ln -s ../init.d/ncs /etc/rc3.d/S01ncs");
+    for change in [masked, removed] {
+        NODE.sh(&change);
+        agent.assert_can_start();
+        agent.assert_stops();
+    }
+    NODE.sh("rm /etc/rc3.d/S01ncs");
+}
+
+fn unknown_user_is_refused_if_the_agent_starts_the_daemon() {
+    Agent("user=no-such-user").assert_cannot_start("no-such-user does not exist");
 }

@@ -10,9 +10,9 @@ use crate::listeners::{
     listen_at_port, start_impostor,
 };
 use crate::nso_node::{
-    Agent, CUSTOM, MANAGED, NODE, ON_SOCKET, ON_TCP, OWNER, ROLES, RUN_DIRECTORY, SOCKET, STRANGER,
-    as_user, assert_names_remedy, configure, reset, share_database, start_service, try_all,
-    write_configuration,
+    Agent, CUSTOM, MANAGED, NODE, ON_SOCKET, ON_TCP, ORDER_AT_SOCKET, OWNER, ROLES, RUN_DIRECTORY,
+    SOCKET, STRANGER, as_user, assert_names_remedy, configure, reset, share_database,
+    start_service, try_all, write_configuration,
 };
 
 #[test]
@@ -219,7 +219,8 @@ fn daemon_that_cannot_be_traced_fails_its_start() {
     ));
     let agent = Agent("start_command=/opt/nso/launch phase1_command=true");
     agent.assert_refuses("start");
-    agent.assert_refuses("stop");
+    agent.assert_returns("stop", 0);
+    assert!(NODE.run(&["pidof", "ncs"]).is_some());
     Agent("start_command=/opt/nso/launch stop_command=/opt/nso/halt").assert_stops();
 }
 
@@ -260,8 +261,8 @@ fn socket_in_the_daemons_own_directory_needs_no_user() {
 /// Its owner could replace the daemon's socket with a link to another one.
 fn daemon_in_the_directory_of_a_stranger_is_not_reported_as_stopped() {
     configure(ON_SOCKET);
-    NODE.sh(&format!("chown {STRANGER} /tmp/nso"));
     start_service("root");
+    NODE.sh(&format!("{ORDER_AT_SOCKET} be-primary n1; chown {STRANGER} /tmp/nso"));
     MANAGED.assert_refuses("monitor");
     ROLES.assert_refuses("stop");
     MANAGED.assert_stops();

@@ -117,6 +117,34 @@ fn resource_of_the_released_agent_goes_on_in_any_set_up() {
     }
 }
 
+#[test]
+fn daemon_that_the_released_close_has_preceded_needs_no_restart() {
+    if available(&["corosync", "pacemakerd", "nft"]) {
+        let test = "endpoints::daemon_that_the_released_close_has_preceded_needs_no_restart";
+        // What the released agent has done since the boot.
+        let histories: [&[&str]; _] = [&[], &["start", "promote"], &["start", "promote", "stop"]];
+        lab::run_inside(test, true, || try_each(histories, starts_after_an_upgrade));
+    }
+}
+
+/// An open primary with normal durability has no firewall rules.
+fn starts_after_an_upgrade(actions: &[&str]) {
+    let agent = Agent("mode=roles northbound_ports=2022");
+    install_released_agent();
+    NODE.sh(&format!("{RELEASED} close hand 2022"));
+    start_service("root");
+    for action in actions {
+        assert_eq!(agent.call_program(RELEASED, action), (0, String::new()));
+    }
+    if actions.last() == Some(&"promote") {
+        wait_until("the node is open", || NODE.sh("nft list tables").is_empty());
+    }
+    for _ in 0..2 {
+        agent.assert_returns("stop", 0);
+        agent.assert_can_start();
+    }
+}
+
 /// Only the process shows which directory is meant.
 fn start_service_with_a_relative_database() {
     NODE.sh(&format!(

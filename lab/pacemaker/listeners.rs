@@ -2,6 +2,10 @@
 
 use crate::nso_node::{NODE, ON_SOCKET, SOCKET, STRANGER, as_user, write_configuration};
 
+/// The settings with which a daemon logs the orders that it gets.
+pub(crate) const LOG_ORDERS: &str = "<logs><ncs-log><enabled>true</enabled>
+    <file><enabled>true</enabled><name>/opt/nso/received</name></file></ncs-log></logs>";
+
 /// What a listener does, in Perl.
 pub(crate) const RECORD: &str =
     "while ($client = $server->accept) { sysread $client, $_, 1; print }";
@@ -11,10 +15,7 @@ pub(crate) const FILL_QUEUE: &str = r#"do {
 
 /// Starts a primary of the stranger at the socket. It logs the orders that it gets from now on.
 pub(crate) fn start_impostor() {
-    let settings = format!(
-        "{ON_SOCKET}<ha><port>4571</port></ha><logs><ncs-log><enabled>true</enabled>
-        <file><enabled>true</enabled><name>/opt/nso/received</name></file></ncs-log></logs>"
-    );
+    let settings = format!("{ON_SOCKET}<ha><port>4571</port></ha>{LOG_ORDERS}");
     write_configuration("other.conf", "other", &settings);
     NODE.sh(&format!(
         "{} /opt/nso/bin/ncs -c /opt/nso/other.conf

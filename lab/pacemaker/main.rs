@@ -58,9 +58,10 @@ fn faults() {
     plan.validate().unwrap();
     let needed = ["corosync", "pacemakerd", "nft", "/usr/lib/ocf/resource.d/pacemaker/Stateful"];
     if available(&needed) {
-        let upgrades = plan
-            .clusters()
-            .any(|kind| kind.application == Application::Released && !plan.faults(kind).is_empty());
+        let upgrades = plan.clusters().any(|kind| {
+            matches!(kind.application, Application::Released | Application::ReleasedService)
+                && !plan.faults(kind).is_empty()
+        });
         lab::run_inside("faults", upgrades, || try_all(&plan));
     }
 }

@@ -94,19 +94,25 @@ impl Agent<'_> {
     }
 
     pub(crate) fn call_program(self, program: &str, action: &str) -> (u8, String) {
+        let variables: Vec<_> =
+            self.parameters().map(|word| format!("OCF_RESKEY_{word}")).collect();
+        status_of(&format!(
+            "OCF_RESOURCE_INSTANCE=hand HA_LOGFILE=/opt/nso/agent.log {} {program} {action}",
+            variables.join(" ")
+        ))
+    }
+
+    /// Runs the command `installation` with the same parameters.
+    pub(crate) fn installation(self) -> (u8, String) {
+        let parameters = self.parameters().filter(|word| !word.starts_with("CRM_meta_"));
+        status_of(&format!("{AGENT} installation nso {}", Vec::from_iter(parameters).join(" ")))
+    }
+
+    fn parameters(&self) -> impl Iterator<Item = &str> {
         let common = "ncs_dir=/opt/nso conf=/opt/nso/ncs.conf work_dir=/opt/nso order_timeout=2s \
                       token_file=/etc/confd.token bootstrap=n1 join_wait=0 fast_fail=false \
                       durability=normal CRM_meta_timeout=20000";
-        let parameters = common.split(' ').chain(self.0.split_whitespace());
-        let variables: Vec<_> = parameters.map(|word| format!("OCF_RESKEY_{word}")).collect();
-        let said = NODE.sh(&format!(
-            "OCF_RESOURCE_INSTANCE=hand HA_LOGFILE=/opt/nso/agent.log {} {program} {action} 2>&1 \
-             && status=0 || status=$?; echo; echo $status",
-            variables.join(" ")
-        ));
-        let said = said.trim_end();
-        let (reason, status) = said.rsplit_once('\n').unwrap_or(("", said));
-        (status.parse().expect("an exit status"), reason.trim_end().to_owned())
+        common.split(' ').chain(self.0.split_whitespace())
     }
 
     #[track_caller]
@@ -139,12 +145,48 @@ impl Agent<'_> {
         });
     }
 
+    /// `installation` and `start` fail for this reason, and the stop that follows does not get the node fenced.
+    #[track_caller]
+    pub(crate) fn assert_cannot_start(self, cause: &str) {
+        let (status, report) = self.installation();
+        assert!(status == 1 && report.contains(cause), "{:?}: {status} {report}", self.0);
+        self.assert_start_fails(cause);
+    }
+
+    /// The same for a cause that arises only during the start.
+    #[track_caller]
+    pub(crate) fn assert_start_fails(self, cause: &str) {
+        let (status, reason) = self.call("start");
+        assert!(
+            matches!(status, 1 | 2 | 5) && reason.contains(cause),
+            "{:?}: {status} {reason}",
+            self.0
+        );
+        self.assert_returns("stop", 0);
+    }
+
+    /// `installation` expects the start to succeed, and it does.
+    #[track_caller]
+    pub(crate) fn assert_can_start(self) {
+        let (status, report) = self.installation();
+        assert_eq!(status, 0, "{:?}: {report}", self.0);
+        self.start_as_primary();
+    }
+
     /// For a daemon that the agent has to end.
     #[track_caller]
     pub(crate) fn assert_stops(self) {
         self.assert_returns("stop", 0);
         assert_eq!(NODE.run(&["pidof", "ncs"]), None);
     }
+}
+
+/// The exit status of a command on the node, and what the command prints.
+fn status_of(command: &str) -> (u8, String) {
+    let said = NODE.sh(&format!("{command} 2>&1 && status=0 || status=$?; echo; echo $status"));
+    let said = said.trim_end();
+    let (reason, status) = said.rsplit_once('\n').unwrap_or(("", said));
+    (status.parse().expect("an exit status"), reason.trim_end().to_owned())
 }
 
 pub(crate) fn write_configuration(file: &str, database: &str, settings: &str) {

@@ -3,11 +3,12 @@
 
 use quorate_fixtures::live::available;
 
+use crate::cluster::wait_until;
 use crate::lab;
-use crate::listeners::{listen, start_proxy};
+use crate::listeners::{LOG_ORDERS, listen, redirect_port_4600, start_impostor, start_proxy};
 use crate::nso_node::{
-    Agent, ISOLATED, NODE, ON_SOCKET, ON_TCP, ORDER, ORDER_AT_SOCKET, ROLES, SOCKET, configure,
-    reset, start_service, try_all,
+    Agent, CUSTOM, ISOLATED, NODE, ON_SOCKET, ON_TCP, ORDER, ORDER_AT_SOCKET, ROLES, SOCKET,
+    STRANGER, as_user, configure, reset, start_service, try_all, write_configuration,
 };
 
 #[test]
@@ -20,6 +21,11 @@ fn stop_fails_only_beside_a_possible_primary() {
 }
 
 const SITUATIONS: &[fn()] = &[
+    service_that_cannot_be_asked_is_stopped_unless_it_is_primary,
+    hung_service_is_stopped_unless_it_is_primary,
+    daemon_that_the_agent_cannot_end_is_stopped_unless_it_is_primary,
+    daemon_of_a_stranger_does_not_hide_a_primary,
+    typo_that_hides_the_ipc_port_does_not_hide_the_ha_port,
     stop_of_a_daemon_that_cannot_be_reached_needs_a_free_ha_port,
     stop_without_the_token_needs_to_know_the_ha_port,
     stop_without_the_token_fails_beside_another_network_namespace,
@@ -31,6 +37,97 @@ const SITUATIONS: &[fn()] = &[
     stop_succeeds_beside_another_daemon_that_is_primary,
     stop_without_the_token_succeeds_after_an_edit_of_the_file,
 ];
+
+/// The probe and `stop` agree.
+#[track_caller]
+fn assert_is_stopped(agent: Agent<'_>, is_stopped: bool) {
+    agent.assert_returns("monitor", if is_stopped { 7 } else { 1 });
+    agent.assert_returns("stop", u8::from(!is_stopped));
+}
+
+/// The daemon has an HA port of its own, and logs the orders that it gets.
+fn service_that_cannot_be_asked_is_stopped_unless_it_is_primary() {
+    let relative_database = "sed -i 's|>/opt/nso/cdb<|>cdb<|' ncs.conf";
+    let cases = [
+        (ON_TCP, relative_database, "", "uid 65534"),
+        (ON_SOCKET, relative_database, "", "uid 65534"),
+        (ON_TCP, "chmod g+w .", "", "uid 65534"),
+        (
+            ON_TCP,
+            "sed s/4580/4581/\\;s,/opt/nso/cdb,/opt, ncs.conf >wrong.conf",
+            "conf=/opt/nso/wrong.conf",
+            "uid 65534",
+        ),
+        (ON_TCP, "true", "conf=/opt/nso/missing.conf", "uid 65534"),
+        (ON_TCP, "true", "token_file=/etc/missing", "/etc/missing"),
+        (ON_TCP, "true", "addr=127.0.0.1:4600", "ipc_users=any"),
+    ];
+    for (settings, slip, parameters, cause) in cases {
+        reset();
+        configure(&format!("{settings}<ha><port>4580</port></ha>{LOG_ORDERS}"));
+        NODE.sh(&format!(
+            "cd /opt/nso; chown {STRANGER} cdb; {slip}; sleep 0.05; {} bin/ncs -c /opt/nso/ncs.conf",
+            as_user(STRANGER)
+        ));
+        redirect_port_4600();
+        let parameters = format!("{} {parameters}", ROLES.0);
+        let agent = Agent(&parameters);
+        assert_is_stopped(agent, true);
+        agent.assert_cannot_start(cause);
+        let orders = || NODE.sh("cat /opt/nso/received").matches("order").count();
+        assert_eq!(orders(), 0, "{parameters}");
+
+        let order = if settings == ON_TCP { ORDER } else { ORDER_AT_SOCKET };
+        NODE.sh(&format!("{order} --server-uid 65534 be-primary n1"));
+        assert_ne!(orders(), 0, "the log shows no order");
+        assert_is_stopped(agent, false);
+    }
+}
+
+fn hung_service_is_stopped_unless_it_is_primary() {
+    start_service("root");
+    let parameters = format!("{} order_timeout=300ms", ROLES.0);
+    for (role, is_stopped) in [("be-none", true), ("be-primary n1", false)] {
+        NODE.sh(&format!("kill -CONT $(pidof ncs); {ORDER} {role}; kill -STOP $(pidof ncs)"));
+        assert_is_stopped(Agent(&parameters), is_stopped);
+    }
+}
+
+/// With `mode=managed`, at the socket that the agent only guesses.
+fn daemon_that_the_agent_cannot_end_is_stopped_unless_it_is_primary() {
+    start_impostor();
+    assert_is_stopped(CUSTOM, false);
+    NODE.sh(&format!("{ORDER_AT_SOCKET} --server-uid 65534 be-none"));
+    wait_until("the HA port is free", || NODE.sh("ss -Htl sport 4571").is_empty());
+    assert_is_stopped(CUSTOM, true);
+    CUSTOM.assert_cannot_start("uid 65534");
+}
+
+/// The stranger's daemon has no role, and the resource does not know the HA port of the primary.
+fn daemon_of_a_stranger_does_not_hide_a_primary() {
+    configure("<ha><port>${HA_PORT:-4570}</port></ha>");
+    write_configuration("other.conf", "other", ON_SOCKET);
+    NODE.sh(&format!(
+        "HA_PORT=4580 /opt/nso/bin/ncs -c /opt/nso/ncs.conf; {ORDER} be-primary n1
+        {} /opt/nso/bin/ncs -c /opt/nso/other.conf",
+        as_user(STRANGER)
+    ));
+    assert_is_stopped(Agent(&format!("{} unix={SOCKET}", ROLES.0)), false);
+}
+
+/// As in a standby, the resource is stopped while the file is damaged.
+fn typo_that_hides_the_ipc_port_does_not_hide_the_ha_port() {
+    configure("<ncs-ipc-address><port>4600</port></ncs-ipc-address><ha><port>4580</port></ha>");
+    NODE.sh("sleep 0.05");
+    start_service("root");
+    ROLES.start_as_primary();
+    ROLES.assert_returns("stop", 0);
+    NODE.sh("echo '<oops' >>/opt/nso/ncs.conf");
+    assert_is_stopped(ROLES, true);
+    ROLES.assert_cannot_start("ncs.conf");
+    NODE.sh(&format!("{} be-primary n1", ORDER.replace("4569", "4600")));
+    Agent(&format!("{} CRM_meta_timeout=4000", ROLES.0)).assert_returns("stop", 1);
+}
 
 /// The agent has never taken it over.
 fn stop_of_a_daemon_that_cannot_be_reached_needs_a_free_ha_port() {

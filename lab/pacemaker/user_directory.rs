@@ -58,7 +58,7 @@ fn try_all() {
         user_that_never_listened_is_not_trusted_after_a_change,
         managed_start_uses_the_uid_that_the_supervisor_knows,
         attempts_share_one_time_limit,
-        stop_needs_a_uid_if_the_directory_has_never_answered,
+        start_needs_a_uid_if_the_directory_has_never_answered,
         stranger_at_the_port_gets_nothing_if_lookups_fail,
         || any_one_lookup_may_fail_in_a_start_after_a_stop(MANAGED),
     ];
@@ -106,7 +106,8 @@ fn reset() {
             echo $count $program | grep -qEf failing && exit 1
             exec /usr/bin/$program "$@"') path/id
         ln path/id path/getent
-        touch failing"#
+        touch failing
+        quorate-confd-ocf close hand 2022"#
     ));
     delay_lookups("0");
 }
@@ -382,15 +383,15 @@ fn attempts_share_one_time_limit() {
     assert_eq!(lookups().len(), 2);
 }
 
-fn stop_needs_a_uid_if_the_directory_has_never_answered() {
+fn start_needs_a_uid_if_the_directory_has_never_answered() {
     start_service("daemon", ON_SOCKET);
     fail_lookups(".");
-    for action in ["monitor", "stop"] {
-        let reason = assert_returns(&[ROLES, SHORT_TIMEOUT], action, 1);
-        assert!(reason.contains("uid 1 holds"), "{reason}");
-    }
+    assert_returns(&[ROLES, SHORT_TIMEOUT], "monitor", 7);
+    let reason = assert_returns(&[ROLES, SHORT_TIMEOUT], "start", 1);
+    assert!(reason.contains("uid 1 holds"), "{reason}");
+    assert_returns(&[ROLES, SHORT_TIMEOUT], "stop", 0);
     for remedy in ["ipc_users=1", "user=1"] {
-        assert_returns(&[ROLES, remedy], "monitor", 7);
+        assert_returns(&[ROLES, remedy], "start", 0);
         assert_returns(&[ROLES, remedy], "stop", 0);
     }
 }

@@ -9,14 +9,14 @@ use crate::node::Node;
 use crate::trial::Trial;
 
 /// Runs `work` while the resource is stopped. The daemons go on.
-fn while_stopped(trial: &Trial<'_>, work: impl FnOnce()) {
+pub(super) fn while_stopped(trial: &Trial<'_>, work: impl FnOnce()) {
     set_meta(trial.primary(), "target-role", "Stopped");
     trial.order(&["crm_resource", "--wait"]);
     work();
     set_meta(trial.primary(), "target-role", "Started");
 }
 
-fn restart_daemon(node: Node) {
+pub(super) fn restart_daemon(node: Node) {
     let find = || node.run(&["pidof", CONFD]);
     let before = find();
     node.kill(CONFD);
@@ -47,6 +47,22 @@ pub(super) fn strict_without_a_restart(trial: &Trial<'_>) -> Vec<Hit> {
     });
     assert_refused_until(trial, forgotten, "a restart of the daemon", || {});
     assert_durability(trial, true);
+    trial.service_hits()
+}
+
+/// A secondary boots with a unit that lacks `close`. Clients would lose what they write before its start.
+pub(super) fn unit_without_close(trial: &Trial<'_>) -> Vec<Hit> {
+    let node = trial.secondary();
+    trial.without_clients(|| {
+        node.sh("sed -i /close/d /etc/rc.local");
+        shut_down(node);
+        node.power_on();
+        wait_until("the start has failed", || !trial.cluster.failures().is_empty());
+    });
+    assert_refused_until(trial, node, "close in ExecStartPre", || {
+        assert!(!node.is_readable(), "{node} is open without a role");
+        node.sh("quorate-confd-ocf close app 2022");
+    });
     trial.service_hits()
 }
 

@@ -19,6 +19,7 @@ mod remedies;
 mod replication;
 mod reporting;
 pub(crate) mod set_up;
+mod slips;
 mod storage;
 mod two_nodes;
 mod upgrade;
@@ -187,6 +188,7 @@ const SEQUENCES: &[Fault] = &[
     fault("parameter kept by cibsecret", parameters::secret_token).lossless().spoiling(),
     fault("parameter of one action", parameters::of_one_action).lossless().spoiling(),
     fault("malformed record", reporting::malformed_record),
+    fault("standby beside a dangling init link", slips::dangling_link).lossless().spoiling(),
     fault("nft missing", reporting::nft_missing).lossless(),
     fault("crm_mon fails", reporting::crm_mon_fails).lossless(),
     fault("primary cannot open", agent::cannot_open).lossless().spoiling(),
@@ -205,6 +207,11 @@ const SERVICE: &[Fault] = &[
     fault("primary restored without a supervisor", pause::service_restored_without_a_supervisor),
     fault("opened by hand after a stop", remedies::service_reopened).spoiling(),
     fault("strict without a restart", conditions::strict_without_a_restart).lossless().spoiling(),
+    fault("unit without close", conditions::unit_without_close).lossless().spoiling(),
+    fault("set-up with a relative database", slips::relative_database).lossless().spoiling(),
+    fault("set-up without conf", slips::forgotten_conf).lossless().spoiling(),
+    fault("database in a shared directory", slips::shared_directory).lossless().spoiling(),
+    fault("typo in a standby", slips::typo_in_a_standby).lossless().spoiling(),
     fault("unlisted port and a reboot", conditions::unlisted_port_and_a_reboot)
         .lossless()
         .spoiling(),
@@ -300,6 +307,14 @@ const UPGRADES: &[Fault] = &[
     fault("offline upgrade", upgrade::offline).spoiling(),
 ];
 
+/// In both modes.
+const UPGRADES_WITHOUT_A_STEP: &[Fault] = &[
+    fault("upgrade and everyday work", upgrade::everyday_work).lossless().spoiling(),
+    fault("strict upgrade and everyday work", upgrade::everyday_work_with_strict)
+        .lossless()
+        .spoiling(),
+];
+
 /// All faults of such a cluster.
 pub(crate) fn of(kind: Kind) -> Vec<Fault> {
     let faults = match kind.application {
@@ -329,7 +344,8 @@ pub(crate) fn of(kind: Kind) -> Vec<Fault> {
         // The first start of a new cluster finds an empty database.
         Application::OnDemand => vec![BLANK_COLD_START.spoiling()],
         Application::ShortTicks => SHORT_TICKS.to_vec(),
-        Application::Released => UPGRADES.to_vec(),
+        Application::Released => [UPGRADES, UPGRADES_WITHOUT_A_STEP].concat(),
+        Application::ReleasedService => UPGRADES_WITHOUT_A_STEP.to_vec(),
         Application::Nso => nso::STOCK.to_vec(),
         Application::NsoReadOnly => nso::READ_ONLY.to_vec(),
         Application::NsoStrict => nso::STRICT.to_vec(),

@@ -1,7 +1,8 @@
 //! A cluster that runs the released agent gets this one.
 
 use super::set_up::{assert_durability, commands, configure_ticks};
-use super::{confd, machines, operator};
+use super::{conditions, confd, machines, operator};
+use crate::application::Application;
 use crate::cluster::wait_until;
 use crate::history::Hit;
 use crate::node::{CONFIGURATION, Node};
@@ -47,6 +48,9 @@ fn in_place(trial: &Trial<'_>) {
 fn choose_strict(trial: &Trial<'_>) {
     follow(trial, "--parameter-value Stopped");
     trial.cluster.nodes.iter().copied().for_each(configure_ticks);
+    if trial.cluster.application == Application::ReleasedService {
+        trial.cluster.nodes.iter().copied().for_each(conditions::restart_daemon);
+    }
     follow(trial, "--parameter-value Started");
     assert_durability(trial, true);
 }
@@ -94,6 +98,39 @@ pub(super) fn rolling_with_strict(trial: &Trial<'_>) -> Vec<Hit> {
     let hits = rolling(trial);
     assert_durability(trial, true);
     hits
+}
+
+/// One node is upgraded in standby. A standby of the primary follows, and a disable and enable.
+pub(super) fn everyday_work(trial: &Trial<'_>) -> Vec<Hit> {
+    let daemons = || {
+        let nodes = trial.cluster.nodes.iter();
+        Vec::from_iter(nodes.map(|node| node.sh(&format!("pidof {}", confd::CONFD))))
+    };
+    trial.cluster.assert_no_complaints();
+    let before = daemons();
+    let primary = trial.primary();
+    let [running, resting] = trial.secondaries();
+    upgrade(trial, running);
+    upgrade(trial, primary);
+    primary.sh(&format!("crm_standby -N {resting} -v on; crm_resource --wait"));
+    install(resting);
+    primary.sh(&format!("crm_standby -N {resting} -D"));
+    trial.wait_until_healthy();
+    operator::standby(trial);
+    trial.wait_until_healthy();
+    conditions::while_stopped(trial, || {});
+    trial.wait_until_healthy();
+    trial.cluster.assert_no_complaints();
+    // With `mode=managed`, each stop ends the daemon.
+    if trial.cluster.application == Application::ReleasedService {
+        assert_eq!(daemons(), before);
+    }
+    trial.service_hits()
+}
+
+pub(super) fn everyday_work_with_strict(trial: &Trial<'_>) -> Vec<Hit> {
+    choose_strict(trial);
+    everyday_work(trial)
 }
 
 /// The role moves between old and new agents in both directions.
