@@ -33,7 +33,7 @@ impl Needs {
         let settings = installation.configuration_of(daemon)?;
         // The agent has looked at the file just before it started a managed daemon.
         if !rules.managed && installation.has_changed_under(daemon)? {
-            return Ok(Self::one("a restart of the daemon, whose configuration has changed"));
+            return Ok(Self::one("a restart of the daemon, whose file was changed or touched"));
         }
         let mut needs = Self::of_settings(parameters, &settings);
         let port = match settings.has("ha/port") {

@@ -65,7 +65,8 @@ pub(crate) const PARAMETERS: &[Definition] = &[
         "managed",
         "who starts the daemon",
         "managed: the agent starts and stops the daemon. Disable its systemd unit. roles: systemd \
-         or a container engine does, and the agent only assigns the role.",
+         or a container engine does, and the agent only assigns the role. roles is weaker: a \
+         daemon that hangs gets its node fenced, and a flush of the firewall opens a stopped node.",
     ),
     reloadable(parameter(
         "bootstrap",
