@@ -5,10 +5,10 @@ use quorate_fixtures::live::available;
 
 use crate::cluster::wait_until;
 use crate::lab;
-use crate::listeners::{LOG_ORDERS, listen, redirect_port_4600, start_impostor, start_proxy};
+use crate::listeners::{LOG_ORDERS, listen, redirect_port_4600, start_proxy};
 use crate::nso_node::{
     Agent, CUSTOM, ISOLATED, NODE, ON_SOCKET, ON_TCP, ORDER, ORDER_AT_SOCKET, ROLES, SOCKET,
-    STRANGER, as_user, configure, reset, start_service, try_all, write_configuration,
+    STRANGER, as_user, configure, end_all, reset, start_service, try_all, write_configuration,
 };
 
 #[test]
@@ -25,7 +25,8 @@ const SITUATIONS: &[fn()] = &[
     hung_service_is_stopped_unless_it_is_primary,
     daemon_that_the_agent_cannot_end_is_stopped_unless_it_is_primary,
     daemon_of_a_stranger_does_not_hide_a_primary,
-    typo_that_hides_the_ipc_port_does_not_hide_the_ha_port,
+    former_primary_is_asked_although_a_typo_hides_its_ipc_port,
+    user_of_a_former_primary_is_trusted_until_that_process_ends,
     stop_of_a_daemon_that_cannot_be_reached_needs_a_free_ha_port,
     stop_without_the_token_needs_to_know_the_ha_port,
     stop_without_the_token_fails_beside_another_network_namespace,
@@ -49,8 +50,8 @@ fn assert_is_stopped(agent: Agent<'_>, is_stopped: bool) {
 fn service_that_cannot_be_asked_is_stopped_unless_it_is_primary() {
     let relative_database = "sed -i 's|>/opt/nso/cdb<|>cdb<|' ncs.conf";
     let cases = [
-        (ON_TCP, relative_database, "", "uid 65534"),
-        (ON_SOCKET, relative_database, "", "uid 65534"),
+        (ON_TCP, relative_database, "work_dir=", "uid 65534"),
+        (ON_SOCKET, relative_database, "work_dir=", "uid 65534"),
         (ON_TCP, "chmod g+w .", "", "uid 65534"),
         (
             ON_TCP,
@@ -95,12 +96,12 @@ fn hung_service_is_stopped_unless_it_is_primary() {
 
 /// With `mode=managed`, at the socket that the agent only guesses.
 fn daemon_that_the_agent_cannot_end_is_stopped_unless_it_is_primary() {
-    start_impostor();
-    assert_is_stopped(CUSTOM, false);
-    NODE.sh(&format!("{ORDER_AT_SOCKET} --server-uid 65534 be-none"));
-    wait_until("the HA port is free", || NODE.sh("ss -Htl sport 4571").is_empty());
+    write_configuration("other.conf", "other", ON_SOCKET);
+    NODE.sh(&format!("{} /opt/nso/bin/ncs -c /opt/nso/other.conf", as_user(STRANGER)));
     assert_is_stopped(CUSTOM, true);
     CUSTOM.assert_cannot_start("uid 65534");
+    NODE.sh(&format!("{ORDER_AT_SOCKET} --server-uid 65534 be-primary n1"));
+    assert_is_stopped(CUSTOM, false);
 }
 
 /// The stranger's daemon has no role, and the resource does not know the HA port of the primary.
@@ -116,9 +117,8 @@ fn daemon_of_a_stranger_does_not_hide_a_primary() {
 }
 
 /// As in a standby, the resource is stopped while the file is damaged.
-fn typo_that_hides_the_ipc_port_does_not_hide_the_ha_port() {
+fn former_primary_is_asked_although_a_typo_hides_its_ipc_port() {
     configure("<ncs-ipc-address><port>4600</port></ncs-ipc-address><ha><port>4580</port></ha>");
-    NODE.sh("sleep 0.05");
     start_service("root");
     ROLES.start_as_primary();
     ROLES.assert_returns("stop", 0);
@@ -126,7 +126,21 @@ fn typo_that_hides_the_ipc_port_does_not_hide_the_ha_port() {
     assert_is_stopped(ROLES, true);
     ROLES.assert_cannot_start("ncs.conf");
     NODE.sh(&format!("{} be-primary n1", ORDER.replace("4569", "4600")));
-    Agent(&format!("{} CRM_meta_timeout=4000", ROLES.0)).assert_returns("stop", 1);
+    ROLES.assert_returns("monitor", 8);
+}
+
+fn user_of_a_former_primary_is_trusted_until_that_process_ends() {
+    NODE.sh(&format!("cd /opt/nso; chown {STRANGER} cdb; chmod g+w ."));
+    start_service(STRANGER);
+    Agent(&format!("{} ipc_users={STRANGER}", ROLES.0)).start_as_primary();
+    ROLES.assert_returns("stop", 0);
+    assert_is_stopped(ROLES, true);
+    ROLES.assert_can_start();
+    ROLES.assert_returns("stop", 0);
+    end_all();
+    wait_until("the port is free", || NODE.sh("ss -Htl sport 4569").is_empty());
+    start_service(STRANGER);
+    ROLES.assert_cannot_start("uid 65534");
 }
 
 /// The agent has never taken it over.

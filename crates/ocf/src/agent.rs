@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::daemon::{
-    Daemon, DaemonState, Mark, ha_port, is_starting, launcher, northbound, phases, processes,
-    uplink,
+    Daemon, DaemonState, Mark, ha_port, is_starting, launcher, left_running, northbound, phases,
+    processes, uplink,
 };
 use crate::database::{Database, Moment};
 use crate::durability::Needs;
@@ -221,6 +221,7 @@ impl Agent {
         let (published, cleared) =
             tokio::join!(self.pacemaker.publish(Some(report)), self.clear_warning());
         self.warn(published.and(cleared));
+        left_running::record(&self.daemon).await;
         let _missing = fs::remove_dir_all(&self.environment.run_directory);
         Ok(())
     }

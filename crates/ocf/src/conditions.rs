@@ -43,12 +43,6 @@ pub(crate) fn check(
     if rules.strict { check_strict(parameters, marks, processes) } else { Ok(()) }
 }
 
-/// The HA port of `daemon`, if the daemon has passed the check for strict durability.
-pub(crate) fn checked_ha_port(marks: &Marks, daemon: Process) -> Option<u16> {
-    let checked: Checked = files::read_json(&marks.beside(CHECKED))?;
-    checked.processes.contains(&daemon).then_some(checked.ha_port)
-}
-
 fn check_strict(
     parameters: &Parameters,
     marks: &Marks,

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::path::Path;
 
 use crate::agent::{Agent, REHEARSE_START};
-use crate::daemon::{Daemon, Marks, token};
+use crate::daemon::{Daemon, Marks, left_running, token};
 use crate::environment::{Environment, run_directory};
 use crate::flavour::Flavour;
 use crate::log::Log;
@@ -43,7 +43,7 @@ fn resource(parameters: &Parameters) -> String {
 }
 
 async fn rehearse_start(
-    parameters: Parameters,
+    mut parameters: Parameters,
     resource: &str,
     has_token: bool,
 ) -> Result<(), String> {
@@ -51,12 +51,14 @@ async fn rehearse_start(
         token(&parameters).map_err(|error| error.to_string())?;
     }
     validate::start(&parameters).await.map_err(|refusal| refusal.reason)?;
+    let marks = Marks::new(&run_directory(resource, |name| env::var(name).ok()));
+    left_running::restore(&mut parameters, &marks);
     // The real run directory must not learn to trust the users of these parameters.
     let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
     let environment = Environment::of_command(resource, scratch.path());
     let log = Log::open(&environment);
     let mut daemon = Daemon::new(parameters, &environment, &log);
-    daemon.marks = Marks::new(&run_directory(resource, |name| env::var(name).ok()));
+    daemon.marks = marks;
     let rehearsed = Agent::new(environment, daemon, log).run(REHEARSE_START).await;
     rehearsed.map(drop).map_err(|error| error.to_string())
 }

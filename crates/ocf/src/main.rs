@@ -51,7 +51,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use crate::agent::Agent;
-use crate::daemon::{Daemon, Marks};
+use crate::daemon::{Daemon, Marks, left_running};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::flavour::Flavour;
@@ -113,16 +113,18 @@ async fn act(flavour: Flavour, action: &str) -> Result<Outcome, Outcome> {
             eprintln!("warning: {warning}");
         }
     }
+    let marks = Marks::new(&environment.run_directory);
     match action {
         "validate-all" => {
             return validate::validate(&parameters).await.map(|()| Code::Success.into());
         }
         "start" => validate::start(&parameters).await?,
-        _ => durability::keep(&mut parameters, &Marks::new(&environment.run_directory)),
+        _ => durability::keep(&mut parameters, &marks),
     }
     if !rustix::process::geteuid().is_root() {
         return Err(Code::Permission.because("only root can do this"));
     }
+    left_running::restore(&mut parameters, &marks);
     let daemon = Daemon::new(parameters, &environment, &log);
     let outcome = match action {
         "hold" => supervise(&environment, &daemon, &log).await,

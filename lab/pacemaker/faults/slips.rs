@@ -72,13 +72,12 @@ pub(super) fn forgotten_conf(trial: &Trial<'_>) -> Vec<Hit> {
     set_up_with(trial, &slip, "-p conf -v /etc/app.conf")
 }
 
-/// Runs `slip` on a secondary in standby, and returns that node once its start has failed.
+/// Runs `slip` on the primary's node in standby, and returns that node once its start has failed.
 fn slip_in_a_standby(trial: &Trial<'_>, slip: impl FnOnce(Node), cause: &str) -> Node {
-    let primary = trial.primary();
-    let node = trial.secondary();
-    primary.sh(&format!("crm_standby -N {node} -v on; crm_resource --wait"));
+    let node = trial.primary();
+    node.sh(&format!("crm_standby -N {node} -v on; crm_resource --wait"));
     slip(node);
-    primary.sh(&format!("crm_standby -N {node} -D"));
+    node.sh(&format!("crm_standby -N {node} -D"));
     assert_starts_fail(trial, 1, cause);
     node
 }

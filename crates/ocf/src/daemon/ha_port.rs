@@ -1,4 +1,4 @@
-//! Whether a daemon that cannot be asked for its role listens for secondaries, as only a primary does.
+//! Whether a daemon that cannot be asked for its role listens for secondaries, as every primary does.
 //!
 //! Nothing is sent to the daemon, so the daemon need not be trusted.
 
@@ -8,10 +8,7 @@ use crate::firewall::Protocol;
 use crate::installation::{default_socket, named_conf};
 use crate::parameters::Parameters;
 use crate::process::{Process, is_port_taken};
-use crate::{conditions, files, program};
-
-/// The file with the HA port of each daemon process that has been checked. The file outlasts a stop.
-const REMEMBERED: &str = "ha-ports";
+use crate::program;
 
 /// Whether the resource's HA port is known to have no listener, and no process that may be the daemon
 /// listens at an HA port of its own.
@@ -29,7 +26,7 @@ pub(crate) async fn is_free(daemon: &Daemon) -> bool {
             return false;
         }
     }
-    candidates.into_iter().all(|process| is_closed(daemon, process).unwrap_or(false))
+    candidates.into_iter().all(|process| is_closed(&daemon.parameters, process).unwrap_or(false))
         && is_port_taken(daemon.parameters.rules.ha_port).is_ok_and(|is_taken| !is_taken)
 }
 
@@ -37,21 +34,7 @@ pub(crate) async fn is_free(daemon: &Daemon) -> bool {
 pub(crate) async fn is_open(daemon: &Daemon) -> bool {
     let candidates = candidates(daemon, None).await.unwrap_or_default();
     let mut local = candidates.into_iter().filter(|process| process.shares_network());
-    local.any(|process| is_closed(daemon, process).is_ok_and(|is_closed| !is_closed))
-}
-
-/// Records the HA port of the daemon behind `listener`, in case its file is changed later. Blocks.
-pub(super) fn remember(daemon: &Daemon, listener: Option<Process>) {
-    let running = program::daemons(listener, daemon.parameters.flavour).into_iter().flatten();
-    let ports: Vec<_> =
-        running.filter_map(|process| Some((process, port_of(daemon, process)?))).collect();
-    if ports != remembered(daemon) {
-        let _tried_again = files::write_json(&daemon.marks.beside(REMEMBERED), &ports);
-    }
-}
-
-fn remembered(daemon: &Daemon) -> Vec<(Process, u16)> {
-    files::read_json(&daemon.marks.beside(REMEMBERED)).unwrap_or_default()
+    local.any(|process| is_closed(&daemon.parameters, process).is_ok_and(|is_closed| !is_closed))
 }
 
 /// The processes that may be the resource's daemon. Unless `listener` is a daemon of a trusted user,
@@ -70,11 +53,11 @@ async fn candidates(daemon: &Daemon, listener: Option<Process>) -> Result<Vec<Pr
 }
 
 /// Whether `process` is known not to listen at its own HA port, which need not be the resource's.
-fn is_closed(daemon: &Daemon, process: Process) -> Result<bool, Error> {
-    let Parameters { flavour, installation, ports: listed, has_ha_port, rules, .. } =
-        &daemon.parameters;
+fn is_closed(parameters: &Parameters, process: Process) -> Result<bool, Error> {
+    let Parameters { flavour, installation, ports: listed, has_ha_port, rules, .. } = parameters;
     let ports = process.tcp_ports()?;
-    if let Some(own) = port_of(daemon, process).or_else(|| has_ha_port.then_some(rules.ha_port)) {
+    if let Some(own) = port_of(parameters, process).or_else(|| has_ha_port.then_some(rules.ha_port))
+    {
         return Ok(!ports.contains(&own));
     }
     // Any port may be the HA port, unless the port is known to have another use.
@@ -86,14 +69,11 @@ fn is_closed(daemon: &Daemon, process: Process) -> Result<bool, Error> {
     Ok(ports.into_iter().all(|port| others.contains(&port) || is_listed(port)))
 }
 
-/// The HA port that `process` read at its start, if the agent has recorded the port or the file still tells.
-fn port_of(daemon: &Daemon, process: Process) -> Option<u16> {
-    let Parameters { flavour, installation, .. } = &daemon.parameters;
-    if let Some((_, port)) = remembered(daemon).into_iter().find(|(other, _)| *other == process) {
-        return Some(port);
-    }
+/// The HA port that `process` read at its start, if its file still tells.
+fn port_of(parameters: &Parameters, process: Process) -> Option<u16> {
+    let Parameters { flavour, installation, .. } = parameters;
     if named_conf(process).is_none() || installation.has_changed_under(process).ok()? {
-        return conditions::checked_ha_port(&daemon.marks, process);
+        return None;
     }
     let settings = installation.configuration_of(process).ok()?;
     match settings.has("ha/port") {

@@ -7,6 +7,7 @@ mod endpoint;
 mod guess;
 pub(crate) mod ha_port;
 pub(crate) mod launcher;
+pub(crate) mod left_running;
 mod marks;
 pub(crate) mod northbound;
 mod orders;
@@ -176,13 +177,8 @@ impl Daemon {
     pub(crate) async fn check_conditions(&self) -> Result<(), Error> {
         // Behind DNAT, something listens and no process is found.
         let Some(listener) = processes::find(self).await.transpose() else { return Ok(()) };
-        let listener = listener.ok();
         let daemon = self.clone();
-        blocking(move || {
-            ha_port::remember(&daemon, listener);
-            conditions::check(&daemon.parameters, &daemon.marks, listener)
-        })
-        .await
+        blocking(move || conditions::check(&daemon.parameters, &daemon.marks, listener.ok())).await
     }
 
     fn remember(&self, name: &str, value: &impl Serialize) -> Result<(), Error> {
