@@ -23,9 +23,6 @@ use crate::parameters::Change;
 use crate::store::{Store, Stored};
 use crate::supervisor::{Request, SupervisorClient, TopologyReader};
 
-/// The internal action of the command `installation`.
-pub(crate) const REHEARSE_START: &str = "rehearse-start";
-
 /// A supervisor that takes longer over what it answers at once is hung.
 const PING_LIMIT: Duration = Duration::from_secs(3);
 
@@ -69,7 +66,6 @@ impl Agent {
             "start" => return self.start().await,
             "monitor" | "status" => return self.monitor().await,
             "promote" => return self.promote().await,
-            REHEARSE_START => self.rehearse_start().await?,
             "stop" => self.stop().await?,
             "demote" => self.demote().await?,
             "notify" => self.warn(self.notify().await),
@@ -160,7 +156,8 @@ impl Agent {
     }
 
     /// Runs the checks of `start`, and neither changes the daemon nor takes its HA socket.
-    async fn rehearse_start(&self) -> Result<(), Error> {
+    pub(crate) async fn rehearse_start(&self) -> Result<(), Error> {
+        first_close::migrate(&self.daemon.marks, &self.environment.resource).await;
         self.check_node().await?;
         if self.daemon.parameters.rules.managed {
             // `start` has to look the user up, and to end a daemon that runs.

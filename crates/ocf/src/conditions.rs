@@ -37,7 +37,10 @@ pub(crate) fn check(
             return Err(Error::ForeignNetwork);
         }
     }
-    if first_close::is_required(parameters) && !first_close::precedes(marks, &processes) {
+    // With `north_down`, the unit may run that command instead.
+    let needs_close =
+        !rules.managed && ports.is_some() && north_down.is_none() && !rules.stays_open;
+    if needs_close && !first_close::precedes(marks, &processes) {
         return Err(Error::NotClosed);
     }
     if rules.strict { check_strict(parameters, marks, processes) } else { Ok(()) }

@@ -11,17 +11,10 @@ use crate::daemon::{Mark, Marks};
 use crate::environment::run_directory;
 use crate::error::Error;
 use crate::flavour::Flavour;
-use crate::parameters::Parameters;
 use crate::process::Process;
 use crate::{files, firewall, program};
 
 pub(crate) const RECORD: &str = "first-close";
-
-/// Whether the service manager has to run `close`. If `north_down` is set, the unit may run that instead.
-pub(crate) fn is_required(parameters: &Parameters) -> bool {
-    let Parameters { ports, north_down, rules, .. } = parameters;
-    !rules.managed && ports.is_some() && north_down.is_none() && !rules.stays_open
-}
 
 /// Records a run of `close`, unless an earlier run is recorded.
 pub(crate) fn record(marks: &Marks) -> Result<(), Error> {

@@ -4,7 +4,7 @@ use std::env;
 use std::fmt::Display;
 use std::path::Path;
 
-use crate::agent::{Agent, REHEARSE_START};
+use crate::agent::Agent;
 use crate::daemon::{Daemon, Marks, left_running, token};
 use crate::environment::{Environment, run_directory};
 use crate::flavour::Flavour;
@@ -31,7 +31,12 @@ pub(crate) async fn inspect(
     let is_set = |name: &str| variable(&format!("OCF_RESKEY_{name}")).is_some();
     let resource = resource(&parameters);
     let table = format!("{}resource: {resource}\n", table(&parameters, is_set));
-    Ok((table, rehearse_start(parameters, &resource, is_set("token")).await.err()))
+    // This process does not have the parameter `token` in its environment.
+    let needs_file = parameters.token_file.is_some() || !is_set("token");
+    match token(&parameters) {
+        Err(error) if needs_file => Ok((table, Some(error.to_string()))),
+        _ => Ok((table, rehearse_start(parameters, &resource).await.err())),
+    }
 }
 
 /// The resource whose records count: the one that has used this database, or that `close` was run for.
@@ -42,14 +47,7 @@ fn resource(parameters: &Parameters) -> String {
     named.or_else(first_close::any_resource).unwrap_or_else(|| default.to_owned())
 }
 
-async fn rehearse_start(
-    mut parameters: Parameters,
-    resource: &str,
-    has_token: bool,
-) -> Result<(), String> {
-    if !has_token || parameters.token_file.is_some() {
-        token(&parameters).map_err(|error| error.to_string())?;
-    }
+async fn rehearse_start(mut parameters: Parameters, resource: &str) -> Result<(), String> {
     validate::start(&parameters).await.map_err(|refusal| refusal.reason)?;
     let marks = Marks::new(&run_directory(resource, |name| env::var(name).ok()));
     left_running::restore(&mut parameters, &marks);
@@ -59,8 +57,7 @@ async fn rehearse_start(
     let log = Log::open(&environment);
     let mut daemon = Daemon::new(parameters, &environment, &log);
     daemon.marks = marks;
-    let rehearsed = Agent::new(environment, daemon, log).run(REHEARSE_START).await;
-    rehearsed.map(drop).map_err(|error| error.to_string())
+    Agent::new(environment, daemon, log).rehearse_start().await.map_err(|error| error.to_string())
 }
 
 fn table(parameters: &Parameters, is_set: impl Fn(&str) -> bool) -> String {

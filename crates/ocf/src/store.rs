@@ -258,12 +258,7 @@ impl Store {
         }
     }
 
-    /// The database that the last check has looked at. `None` on a new node.
-    fn last_database(&self) -> Option<Database> {
-        Some(self.identity().ok()??.database())
-    }
-
-    /// Whether this user owns the [last database](Self::last_database), or did when that could last
+    /// Whether this user owns the database of the last check, or did when that could last
     /// be proven. A daemon goes on if its database is moved or deleted.
     pub(crate) fn shows_owner(&self, uid: u32) -> bool {
         self.kept_owner() == Some(uid) || self.present_owner() == Some(uid)
@@ -274,7 +269,7 @@ impl Store {
     }
 
     fn present_owner(&self) -> Option<u32> {
-        installation::proven_owner(&self.last_database()?)
+        installation::proven_owner(&self.identity().ok()??.database())
     }
 
     fn keep_owner(&self) {

@@ -110,17 +110,13 @@ async fn record_listener_beside_tcp(daemon: &Daemon) {
 /// Fails if the guessed socket has an untrusted listener that may be the daemon.
 pub(super) async fn rule_out_stranger(daemon: &Daemon) -> Result<(), Error> {
     let Some(guess) = &daemon.orders.guess else { return Ok(()) };
-    match guess.stranger().await {
-        Some(uid) => guess.rule_out(uid).await,
-        None => Ok(()),
-    }
+    let Some(uid) = guess.stranger().await else { return Ok(()) };
+    guess.rule_out(uid).await
 }
 
 pub(crate) async fn suspend(daemon: &Daemon) -> Result<(), Error> {
-    match find(daemon).await? {
-        Some(process) => process.suspend().await,
-        None => Ok(()),
-    }
+    let Some(process) = find(daemon).await? else { return Ok(()) };
+    process.suspend().await
 }
 
 pub(crate) async fn resume(daemon: &Daemon) -> Result<(), Error> {

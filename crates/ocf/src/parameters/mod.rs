@@ -186,11 +186,7 @@ impl Parameters {
 
     #[cfg(test)]
     pub(crate) fn of_test(flavour: Flavour, set: &[(&str, &str)]) -> Self {
-        let variable = |name: &str| {
-            let name = name.strip_prefix("OCF_RESKEY_")?;
-            set.iter().find(|(other, _)| *other == name).map(|(_, value)| (*value).to_owned())
-        };
-        Self::read(flavour, variable, WrongValues::Refused).unwrap()
+        Self::read(flavour, tests::variables(set), WrongValues::Refused).unwrap()
     }
 
     /// Pacemaker stops the resource on all nodes if an action returns this. So the default of
@@ -297,15 +293,15 @@ mod tests {
     use super::*;
 
     fn read(set: &[(&str, &str)]) -> Result<Parameters, Outcome> {
-        read_with(set, WrongValues::Refused)
+        Parameters::read(Flavour::Confd, variables(set), WrongValues::Refused)
     }
 
-    fn read_with(set: &[(&str, &str)], wrong: WrongValues) -> Result<Parameters, Outcome> {
-        let variable = |name: &str| {
+    /// The environment in which Pacemaker passes these parameters.
+    pub(super) fn variables(set: &[(&str, &str)]) -> impl Fn(&str) -> Option<String> {
+        move |name| {
             let name = name.strip_prefix("OCF_RESKEY_")?;
             set.iter().find(|(other, _)| *other == name).map(|(_, value)| (*value).to_owned())
-        };
-        Parameters::read(Flavour::Confd, variable, wrong)
+        }
     }
 
     #[test]
@@ -344,7 +340,8 @@ mod tests {
     #[test]
     fn a_wrong_value_takes_no_right_one_with_it() {
         let set = [("mode", "roles"), ("order_timeout", "5sek"), ("min_in_sync", "-1")];
-        let parameters = read_with(&set, WrongValues::Ignored).unwrap();
+        let parameters =
+            Parameters::read(Flavour::Confd, variables(&set), WrongValues::Ignored).unwrap();
         assert!(!parameters.rules.managed);
         assert_eq!(parameters.order_timeout, Duration::from_secs(5));
     }
