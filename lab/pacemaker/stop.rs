@@ -39,11 +39,13 @@ const SITUATIONS: &[fn()] = &[
     stop_without_the_token_succeeds_after_an_edit_of_the_file,
 ];
 
-/// The probe and `stop` agree.
+/// The probe, `demote` and `stop` agree. Pacemaker also demotes after a failed start.
 #[track_caller]
 fn assert_is_stopped(agent: Agent<'_>, is_stopped: bool) {
     agent.assert_returns("monitor", if is_stopped { 7 } else { 1 });
-    agent.assert_returns("stop", u8::from(!is_stopped));
+    for action in ["demote", "stop"] {
+        agent.assert_returns(action, u8::from(!is_stopped));
+    }
 }
 
 /// The daemon has an HA port of its own, and logs the orders that it gets.

@@ -200,7 +200,9 @@ impl Agent {
         self.supervisor.kill().await?;
         self.drop_stale_mark().await;
         let has_kept_running = self.has(Mark::Current) && !self.has(Mark::Paused);
-        let has_ended = self.release_daemon().await?;
+        let is_managed = self.daemon.parameters.rules.managed;
+        let is_left_alone = !is_managed && self.is_harmless(&self.poll_to_stop().await).await;
+        let has_ended = !is_left_alone && self.release_daemon(self.remaining() * 2 / 3).await?;
         processes::end_applications(&self.daemon).await?;
 
         if self.has(Mark::Active) {
@@ -223,21 +225,18 @@ impl Agent {
         Ok(())
     }
 
-    /// Ends the daemon or its role, for `stop`. Returns whether the daemon has ended.
-    async fn release_daemon(&self) -> Result<bool, Error> {
-        let is_managed = self.daemon.parameters.rules.managed;
-        if !is_managed && self.is_harmless(&self.poll_to_stop().await).await {
-            return Ok(false);
-        }
-        match self.shut_down(self.remaining() * 2 / 3).await {
-            Err(_) if is_managed && self.is_harmless(&self.poll().await).await => Ok(false),
-            result => result.map(|()| is_managed),
+    /// Like [`shut_down`](Self::shut_down), but does not fail for a harmless daemon. Returns whether the
+    /// daemon has ended.
+    async fn release_daemon(&self, patience: Duration) -> Result<bool, Error> {
+        match self.shut_down(patience).await {
+            Err(_) if self.is_harmless(&self.poll_to_stop().await).await => Ok(false),
+            result => result.map(|()| self.daemon.parameters.rules.managed),
         }
     }
 
     /// Whether the agent has given the daemon no role, and the daemon is known not to be primary.
     ///
-    /// A probe and `stop` count such a daemon as stopped, whatever keeps the agent from asking the daemon.
+    /// A probe, `demote` and `stop` accept such a daemon, whatever keeps the agent from asking it.
     /// Otherwise a wrong parameter would get every node fenced.
     async fn is_harmless(&self, state: &DaemonState) -> bool {
         let has_given_no_role = if self.daemon.parameters.rules.managed {
@@ -291,7 +290,7 @@ impl Agent {
             }
         }
         self.supervisor.kill().await?;
-        self.shut_down(self.remaining() / 2).await
+        self.release_daemon(self.remaining() / 2).await.map(drop)
     }
 
     /// Ends the daemon, or with `mode=roles` its role, without the supervisor.
