@@ -32,6 +32,7 @@ pub(crate) fn consistency(parameters: &Parameters) -> Result<(), Outcome> {
 /// The checks of `start`. What the default of `durability` needs counts as missing on this node
 /// alone, so that Pacemaker leaves the resource running on the others.
 pub(crate) async fn start(parameters: &Parameters) -> Result<(), Outcome> {
+    refuse(Code::Installed, remark::hidden_sockets())?;
     installation(parameters)?;
     // Only root can ask the kernel.
     if !parameters.rules.strict || !rustix::process::geteuid().is_root() {
@@ -51,7 +52,6 @@ fn installation(parameters: &Parameters) -> Result<(), Outcome> {
     refuse(Code::Installed, parameters.installation.user_conflict.clone())?;
     refuse(Code::Installed, remark::other_starter(parameters))?;
     refuse(Code::Installed, missing_file(parameters))?;
-    refuse(Code::Installed, remark::hidden_sockets())?;
     refuse(Code::Installed, firewall(parameters))
 }
 

@@ -309,10 +309,12 @@ impl Orders {
     /// With these parameters, and a token in the run directory.
     pub(crate) fn of_test(set: &[(&str, &str)], run_directory: &Path) -> Self {
         files::replace(&run_directory.join("token"), b"a secret", 0o600).unwrap();
-        Self::without_token(&Parameters::of_test(Flavour::Confd, set), run_directory)
+        Self::without_token(set, run_directory)
     }
 
-    fn without_token(parameters: &Parameters, run_directory: &Path) -> Self {
+    fn without_token(set: &[(&str, &str)], run_directory: &Path) -> Self {
+        let parameters =
+            &Parameters::of_test(Flavour::Confd, &[set, &[("ipc_users", "any")]].concat());
         let store = crate::store::Store::at(run_directory.join("state"));
         Self::new(parameters, run_directory, Users::new(parameters, run_directory, store), None)
     }
@@ -334,9 +336,8 @@ mod tests {
         let file = directory.path().join("secret");
         let address = fake.tcp_addr().unwrap().to_string();
         let set = [("addr", &*address), ("token_file", file.to_str().unwrap())];
-        let parameters = Parameters::of_test(Flavour::Confd, &set);
         // Each action and each supervisor has its own.
-        let orders = || Orders::without_token(&parameters, directory.path());
+        let orders = || Orders::without_token(&set, directory.path());
         let why = orders().status().await.unwrap_err().to_string();
         assert!(why.contains("secret"), "{why}");
         assert!(orders().be_none().await.is_err());

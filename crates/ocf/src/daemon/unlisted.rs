@@ -117,6 +117,9 @@ mod tests {
     use std::net::TcpListener;
     use std::time::Duration;
 
+    use quorate_tests::host::has_netlink;
+    use quorate_tests::live::skip_unless;
+
     use super::*;
     use crate::flavour::Flavour;
     use crate::program::tests::Running;
@@ -172,6 +175,7 @@ mod tests {
 
     #[test]
     fn unlisted_ports_are_found_and_remembered() {
+        skip_unless!(has_netlink());
         assert_eq!(closed("", NONE), [true, true]);
         assert_eq!(closed("<webui><port>PORT</port></webui>", NONE), [true, true]);
         assert_eq!(closed("", ("north_down", "true")), [true, true]);
@@ -181,6 +185,7 @@ mod tests {
 
     #[test]
     fn replication_and_ipc_are_never_closed() {
+        skip_unless!(has_netlink());
         for (settings, parameter) in [
             ("<ha><port>PORT</port></ha>", NONE),
             ("<ha><port>PORT</port></ha>", ("ha_port", "4000")),
@@ -195,6 +200,7 @@ mod tests {
 
     #[test]
     fn port_that_becomes_the_ipc_port_during_a_stop_is_forgotten() {
+        skip_unless!(has_netlink());
         let (_listener, port) = listen();
         let directory = tempfile::tempdir().unwrap();
         let run_directory = directory.path().join("run");
@@ -213,6 +219,7 @@ mod tests {
 
     #[test]
     fn port_is_kept_for_as_long_as_a_start_may_take() {
+        skip_unless!(has_netlink());
         let _listener = listen();
         let directory = tempfile::tempdir().unwrap();
         let parameters = configure(directory.path(), "", &[("northbound_ports", "22")]);
@@ -228,6 +235,7 @@ mod tests {
 
     #[test]
     fn port_is_closed_although_it_cannot_be_stored() {
+        skip_unless!(has_netlink());
         let (_listener, port) = listen();
         let directory = tempfile::tempdir().unwrap();
         let parameters = configure(directory.path(), "", &[("northbound_ports", "22")]);

@@ -33,11 +33,15 @@ fn sockets(run_directory: &Path) -> Vec<u64> {
 mod tests {
     use std::net::{TcpListener, TcpStream};
 
+    use quorate_tests::host::has_netlink;
+    use quorate_tests::live::skip_unless;
+
     use super::*;
     use crate::process::Process;
 
     #[test]
     fn a_new_connection_to_the_same_primary_is_not_the_recorded_one() {
+        skip_unless!(has_netlink());
         let directory = tempfile::tempdir().unwrap();
         let directory = directory.path();
         let primary = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -39,6 +39,8 @@ use std::time::Duration;
 
 use confd_ha::{Endpoint, ProtocolVersion};
 use quorate_fixtures::confd::{FakeConfd, Greeting};
+use quorate_tests::host::has_netlink;
+use quorate_tests::live::skip_unless;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
@@ -95,8 +97,8 @@ fn open(root: &TempDir) -> (Store, Database) {
 
 /// An NSO whose run directory is in `root`. NSO's defaults differ from what the files say.
 fn nso(root: &TempDir, address: Option<String>) -> Daemon {
-    let set =
-        [("ncs_dir", root.path().to_str().unwrap()), ("addr", address.as_deref().unwrap_or(""))];
+    let address = address.as_deref().unwrap_or("");
+    let set = [("ncs_dir", root.path().to_str().unwrap()), ("addr", address), ("ipc_users", "any")];
     let parameters = Parameters::of_test(Flavour::Nso, &set);
     Daemon::new(parameters, &Environment::of_command("app", root.path()), &Log::discarding())
 }
@@ -400,6 +402,7 @@ async fn the_users_and_strangers_of_the_default_socket_keep_their_meaning() {
 
 #[tokio::test]
 async fn the_users_and_strangers_of_the_default_socket_are_written_alike() {
+    skip_unless!(has_netlink());
     let contents = |directory: &Path| -> BTreeMap<OsString, String> {
         let files = fs::read_dir(directory).unwrap().map(Result::unwrap);
         files.map(|file| (file.file_name(), fs::read_to_string(file.path()).unwrap())).collect()
