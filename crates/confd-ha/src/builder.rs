@@ -241,6 +241,7 @@ impl Builder {
     /// - DNAT redirects a local address, as it can for a container's published port.
     /// - The daemon's user is not mapped into the client's user namespace.
     /// - The address is a TCP port, either local or of IPv6, and netlink sockets cannot be allowed.
+    /// - A remote daemon has a link-local address that an interface of this host has too.
     /// - A proxy accepts no connection until it has data (`TCP_DEFER_ACCEPT`), so that connecting times out.
     pub fn trust_any_listener(mut self, trust: bool) -> Self {
         self.options.trust.any_listener = trust;

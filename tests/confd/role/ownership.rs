@@ -256,3 +256,27 @@ async fn a_restart_at_any_step_of_connecting_is_no_eviction() {
         assert_closed(&daemon);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_daemon_that_stops_slowly_is_closed_after_its_restart() {
+    for greeting in [Greeting::Close, Greeting::Unavailable] {
+        let (mut daemon, holder) = holding(with_primary(), Goal::Primary).await;
+        daemon.greet(greeting);
+        daemon.close_ha_socket();
+        sleep(5 * SECOND).await;
+        daemon.fake.restart().await.unwrap();
+        daemon.greet(Greeting::Accept);
+        sleep(SECOND / 2).await;
+        assert_closed(&daemon);
+        assert_matches!(holder.now().fell_back, Some(Reason::Disconnected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unanswered_status_does_not_keep_a_daemon_open() {
+    let daemon = Daemon::on_stopped_clock(with_primary()).await;
+    daemon.react_always(OrderNumber::Status, Some(Reaction::Silent));
+    let _holder = keeper(&daemon);
+    sleep(3 * SECOND).await;
+    assert!(daemon.is_read_only());
+}

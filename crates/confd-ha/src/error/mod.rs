@@ -248,6 +248,16 @@ impl Error {
         }
     }
 
+    /// Whether the daemon has turned a new connection away, as it does while it stops or starts.
+    pub(crate) fn is_turned_away(&self) -> bool {
+        self.is_not_listening()
+            || matches!(
+                &*self.cause,
+                Cause::ClosedInHandshake { .. }
+                    | Cause::Handshake { failure: HandshakeFailure::Unavailable, .. }
+            )
+    }
+
     /// Marks the outcome as unknown, even if this is a refusal, which may be that of another order.
     pub(crate) fn ambiguous(self) -> Self {
         Self { sent: true, ..self }

@@ -20,7 +20,8 @@ use crate::{Builder, Client, NodeId};
 ///
 /// Clones share the goal, and each waits for changes independently. Dropping the last clone closes the daemon
 /// in the background, if the runtime goes on. Call [`close`](Self::close) or [`detach`](Self::detach) before
-/// the program ends.
+/// the program ends. A holder that is dropped without the HA socket only blocks writes, because a successor may
+/// have the socket.
 ///
 /// As a [`Stream`] it yields the reports of [`changed`](Self::changed), and ends after its error. It does not
 /// start with the current report, so call [`now`](Self::now) first.
@@ -169,7 +170,8 @@ impl Holder {
     /// Releases the HA socket, and leaves the daemon's role and read-only mode as they are. This ends all clones too.
     ///
     /// Use it to restart the program, whose next holder can [keep the primary](HolderBuilder::keep_primary).
-    /// **Until then nothing closes the daemon**, whatever happens to it or to the quorum.
+    /// **Until then nothing closes the daemon**, whatever happens to it or to the quorum. A change of role that is in
+    /// progress stays unfinished, so detach only at the [goal](Report::is_at_goal).
     ///
     /// If a request to change read-only mode is in flight, this waits for its reply or its timeout. The last report is
     /// [`MayTakeWrites`](super::State::MayTakeWrites).
@@ -225,9 +227,10 @@ impl HolderBuilder {
     ///
     /// The holder then reads the daemon's role before it changes anything. If it finds a primary, its goal becomes
     /// [`Goal::Primary`], and it turns read-only mode off. No write is refused, and the secondaries stay connected.
-    /// If it finds another role, or its first attempt to ask fails, it closes the daemon as usual. Keeping never promotes.
+    /// If it finds another role, or gets no answer within 2 s, it closes the daemon as usual. Keeping never promotes.
     ///
-    /// **Pass `true` only if this node may still be the primary**, which needs at least a quorum. Setting
+    /// **Pass `true` only if this node is quorate, and your election still names it as the primary.** The daemon's role
+    /// is no evidence of that: the previous holder may have failed to end the role. Setting
     /// [`Goal::Closed`] or [`Goal::Secondary`] cancels the keeping, even before the holder has read the role.
     pub fn keep_primary(mut self, keep: bool) -> Self {
         self.keep_primary = keep;
