@@ -10,7 +10,7 @@ use crate::trial::Trial;
 
 /// Forgets what the agent knows of the daemon and its database, as before a set-up. The in-sync record
 /// stays, because a trial requires that the record never goes back.
-const FORGET: &str = "rm -r /var/lib/quorate-ocf/app/database /var/lib/confd/quorate-identity \
+const FORGET: &str = "rm -rf /var/lib/quorate-ocf/app/database /var/lib/confd/quorate-identity \
                       /run/resource-agents/quorate-app*";
 
 /// Waits until Pacemaker has given up on `count` nodes, each after a failed start with this cause.
