@@ -205,8 +205,7 @@ pub(crate) async fn no_fencing() -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{self, Permissions};
-    use std::os::unix::fs::{PermissionsExt, symlink};
+    use std::os::unix::fs::symlink;
 
     use super::*;
     use crate::parameters::WrongValues;
@@ -215,8 +214,7 @@ mod tests {
     fn monitor(set: &[(&str, &str)]) -> Option<String> {
         let directory = tempfile::tempdir().unwrap();
         let token = directory.path().join("token");
-        fs::write(&token, "a secret").unwrap();
-        fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
+        crate::files::replace(&token, b"a secret", 0o600).unwrap();
         let right = [
             ("OCF_RESOURCE_INSTANCE", "app"),
             ("OCF_RESKEY_db_dir", directory.path().to_str().unwrap()),
@@ -234,33 +232,21 @@ mod tests {
     }
 
     #[test]
-    fn what_has_to_be_fixed_is_named() {
+    fn each_mistake_is_named_alone_and_beside_the_others() {
+        let mistakes = [
+            (("OCF_RESKEY_token_file", "/etc/missing"), "/etc/missing"),
+            (("OCF_RESKEY_CRM_meta_notify", "false"), "notify=true"),
+            (("OCF_RESKEY_CRM_meta_clone_max", "3"), "notify=true"),
+            (("OCF_RESKEY_north_down", "true"), "north_up"),
+            (("OCF_RESKEY_db_dir", "/nope"), "db_dir"),
+            (("OCF_RESKEY_start_command", "ncs --heart"), "--heart"),
+        ];
         assert_eq!(monitor(&[]), None);
-        for (name, value, problem) in [
-            ("OCF_RESKEY_token_file", "/etc/missing", "/etc/missing"),
-            ("OCF_RESKEY_CRM_meta_notify", "false", "notify=true"),
-            ("OCF_RESKEY_CRM_meta_clone_max", "3", "notify=true"),
-            ("OCF_RESKEY_north_down", "true", "north_up"),
-            ("OCF_RESKEY_db_dir", "/nope", "db_dir"),
-            ("OCF_RESKEY_start_command", "ncs --heart", "--heart"),
-        ] {
-            let remark = monitor(&[(name, value)]).unwrap();
-            assert!(remark.contains(problem), "{remark}");
-        }
-    }
-
-    #[test]
-    fn no_remark_hides_another() {
-        let remark = monitor(&[
-            ("OCF_RESKEY_token_file", "/etc/missing"),
-            ("OCF_RESKEY_CRM_meta_notify", "false"),
-            ("OCF_RESKEY_north_down", "true"),
-            ("OCF_RESKEY_db_dir", "/nope"),
-            ("OCF_RESKEY_start_command", "ncs --heart"),
-        ]);
-        let remark = remark.unwrap();
-        for problem in ["/etc/missing", "notify=true", "north_up", "db_dir", "--heart"] {
-            assert!(remark.contains(problem), "{remark}");
+        let together = monitor(&mistakes.map(|(setting, _)| setting)).unwrap();
+        for (setting, problem) in mistakes {
+            let alone = monitor(&[setting]).unwrap();
+            assert!(alone.contains(problem), "{alone}");
+            assert!(together.contains(problem), "{together}");
         }
     }
 

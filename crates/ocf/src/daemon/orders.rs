@@ -322,8 +322,7 @@ impl Orders {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{self, Permissions};
-    use std::os::unix::fs::PermissionsExt;
+    use std::fs;
 
     use quorate_fixtures::confd::{FakeConfd, Greeting};
 
@@ -343,8 +342,7 @@ mod tests {
         assert!(orders().be_none().await.is_err());
         assert_eq!(fake.connections(), 0);
 
-        fs::write(&file, "a secret").unwrap();
-        fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
+        files::replace(&file, b"a secret", 0o600).unwrap();
         assert!(orders().status().await.is_ok());
         fs::remove_file(&file).unwrap();
         assert!(orders().status().await.is_ok());

@@ -22,7 +22,7 @@ use crate::process::Process;
 /// The first word of a request. An action replaces a supervisor of another version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
-/// That of the previous release, whose supervisor still runs right after an upgrade.
+/// The version of 0.3.0, whose supervisor still runs right after an upgrade.
 const PREVIOUS_VERSION: &str = "0.3.0+6";
 
 const LINE_LIMIT: u64 = 64 << 10;
