@@ -96,7 +96,7 @@ impl Builder {
             reconnect: None,
             subscription_form: SubscriptionForm::default(),
             max_frame: MAX_FRAME,
-            is_quiet: false,
+            is_for_holder: false,
         };
         Self {
             options,
@@ -555,9 +555,9 @@ impl Builder {
         self.options.call_timeout
     }
 
-    /// Sets [`Options::is_quiet`].
-    pub(crate) fn quiet(mut self) -> Self {
-        self.options.is_quiet = true;
+    /// Sets [`Options::is_for_holder`].
+    pub(crate) fn for_holder(mut self) -> Self {
+        self.options.is_for_holder = true;
         self
     }
 
@@ -634,8 +634,9 @@ pub(crate) struct Options {
     pub(crate) subscription_form: SubscriptionForm,
     /// The longest frame, in bytes.
     pub(crate) max_frame: usize,
-    /// Whether subscriptions and rejected connections go unlogged, because a holder logs their outcome.
-    pub(crate) is_quiet: bool,
+    /// Whether a holder uses the client. Subscriptions and rejected connections then go unlogged, because the
+    /// holder logs their outcome. An eviction ends a holder, so the client also confirms it with a handshake.
+    pub(crate) is_for_holder: bool,
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ async fn handshake(
     let closed = || {
         let error = Error::from(Cause::ClosedInHandshake { endpoint: place.clone(), access });
         // Log it, because a reconnecting client that lacks the secret would fail silently forever.
-        if !options.is_quiet {
+        if !options.is_for_holder {
             warn!(%error, "not admitted");
         }
         error

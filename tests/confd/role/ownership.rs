@@ -280,3 +280,15 @@ async fn an_unanswered_status_does_not_keep_a_daemon_open() {
     sleep(3 * SECOND).await;
     assert!(daemon.is_read_only());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_daemon_that_admits_nobody_for_a_while_does_not_hide_an_eviction() {
+    let (daemon, mut old) = holding(with_primary(), Goal::Primary).await;
+    let mut new = keeper(&daemon);
+    until(&mut new, Report::is_at_goal).await;
+    daemon.greet(Greeting::Close);
+    sleep(3 * SECOND).await;
+    daemon.greet(Greeting::Accept);
+    assert_matches!(end_of(&mut old).await, Reason::Evicted);
+    assert_eq!((new.now().state, daemon.write("key", "value")), (State::Open, Ok(())));
+}

@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_core::Stream;
+use quorate_codec::confd_ha::handshake::ClientKind;
 use quorate_support::trust::Refusal;
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, Sleep, sleep, timeout};
@@ -13,6 +14,7 @@ use tracing::debug;
 
 use super::socket::HaSocket;
 use crate::builder::Options;
+use crate::connect::connect;
 use crate::events::EventsBuilder;
 use crate::socket::{self, PROBE_WINDOW, SILENCE_LIMIT};
 use crate::{Error, Events};
@@ -94,8 +96,19 @@ impl Witness {
         let is_probing = was_reset && events.fd().is_some_and(|fd| socket::probe_often(fd).is_ok());
         let window = if is_probing { PROBE_WINDOW } else { CLOSE_WINDOW };
         let end = async { while events.next().await.is_some() {} };
+        let eviction = async {
+            sleep(window).await;
+            // A daemon that stops slowly admits nobody, and ends this connection in time.
+            while options.is_for_holder && turns_clients_away(options).await {
+                sleep(RETRY_DELAY).await;
+            }
+        };
         let start = Instant::now();
-        let has_ended = timeout(window, end).await.is_ok();
+        let has_ended = tokio::select! {
+            biased;
+            () = end => true,
+            () = eviction => false,
+        };
         if has_ended {
             debug!(after = ?start.elapsed(), "lost: the liveness connection has ended too");
         } else {
@@ -118,6 +131,12 @@ async fn subscribe(options: Arc<Options>) -> Result<Events, Error> {
         let _not_tcp = socket::set_silence_limit(fd, 3 * SILENCE_LIMIT);
     }
     Ok(events)
+}
+
+/// Whether a new connection is refused, or is closed in its handshake. A silent daemon does neither.
+async fn turns_clients_away(options: &Options) -> bool {
+    let handshake = timeout(CLOSE_WINDOW, connect(options, ClientKind::Maapi)).await;
+    handshake.is_ok_and(|outcome| outcome.is_err_and(|error| error.is_turned_away()))
 }
 
 /// Probes whether the daemon is running. Nothing is sent, so no other client is disturbed.

@@ -22,8 +22,8 @@ use crate::{Builder, Client, Error, ErrorKind, Events, HaState, NodeId, Reconnec
 /// How long NSO may take to change its role. The Pacemaker agent allows the same time.
 const NSO_ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a question to the daemon may delay a block.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+/// How long the search for a primary to keep may delay the first block.
+const KEEPING_LIMIT: Duration = Duration::from_secs(2);
 
 /// A request that changes the daemon.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -70,7 +70,7 @@ impl Daemon {
         client: watch::Sender<Option<Client>>,
     ) -> Self {
         // Any schedule gives a client a liveness connection. This schedule never reconnects.
-        let mut confd = confd.reconnect(Reconnect::new().attempts(0)).quiet();
+        let mut confd = confd.reconnect(Reconnect::new().attempts(0)).for_holder();
         let access_file = confd.selected_access_file();
         let _reported_later = [confd.read_token_file(), confd.read_access_file()];
         Self {
@@ -122,7 +122,7 @@ impl Daemon {
             self.connect().await?;
             Ok(self.client()?.status().await?.state == HaState::Primary)
         };
-        timeout(ANSWER_LIMIT, ask).await.unwrap_or(Err(Reason::Unresponsive))
+        timeout(KEEPING_LIMIT, ask).await.unwrap_or(Err(Reason::Unresponsive))
     }
 
     /// Sends `command`, and waits until the daemon confirms it. Never takes the HA socket.
@@ -162,7 +162,7 @@ impl Daemon {
     /// Returns why the latest HA socket has ended, or `None` if it is open or there has been none.
     ///
     /// This needs no reply from the daemon. If the socket has ended, it waits until the cause is known: a stopped
-    /// daemon is recognized at once, and an eviction within 5 s.
+    /// daemon is recognized at once, and an eviction within 5 s if the daemon admits clients.
     pub(super) async fn loss(&mut self) -> Option<Reason> {
         if self.loss.is_some() {
             return self.loss.clone();
@@ -175,23 +175,12 @@ impl Daemon {
             let Some(events) = &mut self.witness else { return pending().await };
             while events.next().await.is_some() {}
         };
-        let loss = tokio::select! {
+        self.loss = Some(tokio::select! {
             biased;
             () = witness_ended => Reason::Disconnected,
             error = client.lost() => error.into(),
-        };
-        self.loss = Some(match loss {
-            Reason::Evicted if self.is_stopping().await => Reason::Disconnected,
-            loss => loss,
         });
         self.loss.clone()
-    }
-
-    /// Returns whether the daemon turns a new connection away. A daemon that stops slowly can close the HA socket
-    /// long before its other connections, and would otherwise pass for a daemon that has a new controller.
-    async fn is_stopping(&mut self) -> bool {
-        let opened = timeout(ANSWER_LIMIT, self.open_socket()).await;
-        opened.is_ok_and(|opened| opened.is_err_and(|error| error.is_turned_away()))
     }
 
     /// Returns whether `reason`, a failure to reach the daemon, shows that the daemon has stopped.

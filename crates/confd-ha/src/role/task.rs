@@ -30,6 +30,9 @@ const LONGEST_STARTING_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause after repeated failures.
 const LONGEST_PAUSE: Duration = Duration::from_secs(8);
 
+/// How long a holder that is closing waits to learn why its HA socket has ended.
+const LOSS_LIMIT: Duration = Duration::from_secs(5);
+
 /// A handle's request to end the holder, with the channel for the outcome.
 #[derive(Debug)]
 pub(super) enum Ending {
@@ -276,7 +279,8 @@ impl Task {
     /// A holder whose HA socket has ended only blocks writes, because a successor may have the socket by now.
     /// With `may_connect`, a holder that has never had the socket takes it.
     async fn close(&mut self, may_connect: bool) -> Result<(), Reason> {
-        if let Some(Reason::Evicted) = self.daemon.loss().await {
+        let loss = timeout(LOSS_LIMIT, self.daemon.loss()).await;
+        if let Some(Reason::Evicted) = loss.map_err(|_| Reason::Disconnected)? {
             return Err(Reason::Evicted);
         }
         match self.daemon.execute(Command::Block).await {
