@@ -8,7 +8,7 @@ use crate::lab;
 use crate::listeners::start_proxy;
 use crate::nso_node::{
     Agent, ISOLATED, NODE, ON_SOCKET, RUN_DIRECTORY, SOCKET, configure, end_all, start_service,
-    try_each,
+    try_each, write_configuration,
 };
 
 const STRICT: Agent<'_> = Agent("mode=roles northbound_ports=2022 durability=strict");
@@ -45,6 +45,7 @@ fn agent_starts_only_what_it_can_guard() {
                 daemon_that_started_without_close_is_refused,
                 daemon_that_started_without_close_goes_on_if_it_is_primary,
                 script_may_run_close_and_become_the_daemon,
+                foreign_daemon_may_be_older_than_close_behind_a_proxy,
                 enabled_unit_is_refused_if_the_agent_starts_the_daemon,
                 unknown_user_is_refused_if_the_agent_starts_the_daemon,
             ];
@@ -238,6 +239,16 @@ fn daemon_that_started_without_close_goes_on_if_it_is_primary() {
     start_service("root");
     assert_goes_on_and_warns(NORMAL, NOT_CLOSED);
     NORMAL.assert_cannot_start(NOT_CLOSED);
+}
+
+fn foreign_daemon_may_be_older_than_close_behind_a_proxy() {
+    let ports = "<ncs-ipc-address><port>4700</port></ncs-ipc-address><ha><port>4701</port></ha>";
+    write_configuration("other.conf", "other", ports);
+    forget_close();
+    NODE.sh(&format!("/opt/nso/bin/ncs -c /opt/nso/other.conf; {CLOSE}"));
+    start_service("root");
+    start_proxy("root", &[4600], r#"IO::Socket::INET->new("127.0.0.1:4569")"#);
+    Agent(&format!("{} addr=127.0.0.1:4600", NORMAL.0)).assert_can_start();
 }
 
 /// The daemon's process is then older than `close`.

@@ -29,6 +29,9 @@ const SITUATIONS: &[fn()] = &[
     user_of_a_former_primary_is_trusted_until_that_process_ends,
     stop_of_a_daemon_that_cannot_be_reached_needs_a_free_ha_port,
     stop_without_the_token_needs_to_know_the_ha_port,
+    wrong_ha_port_does_not_hide_a_primary,
+    second_daemon_that_names_no_file_does_not_fail_the_stop,
+    revoked_user_of_a_daemon_that_was_never_primary_gets_nothing,
     stop_without_the_token_fails_beside_another_network_namespace,
     stop_without_the_token_looks_behind_a_proxy,
     stop_without_the_token_looks_at_the_ha_port_of_the_daemon_that_runs,
@@ -172,6 +175,31 @@ fn stop_without_the_token_needs_to_know_the_ha_port() {
     Agent(&format!("{parameters} ha_port=4580 ipc_users=any")).assert_returns("stop", 0);
     NODE.sh(&format!("{ORDER} be-primary n1"));
     Agent(&parameters).assert_returns("stop", 1);
+}
+
+fn wrong_ha_port_does_not_hide_a_primary() {
+    configure("<ha><port>4580</port></ha>");
+    start_service("root");
+    NODE.sh(&format!("{ORDER} be-primary n1; sleep 0.05"));
+    configure("<ha><port>4590</port></ha>");
+    assert_is_stopped(Agent(&format!("{} token_file=/etc/missing ha_port=4590", ROLES.0)), false);
+}
+
+fn second_daemon_that_names_no_file_does_not_fail_the_stop() {
+    let ports = "<ncs-ipc-address><port>4700</port></ncs-ipc-address><ha><port>4701</port></ha>";
+    NODE.sh("mkdir -p /opt/nso/other/db");
+    write_configuration("other/ncs.conf", "other/db", ports);
+    NODE.sh("sleep 0.05; cd /opt/nso/other; ../bin/ncs; ss -Htl sport 4700 | grep -q .");
+    Agent(&format!("{} CRM_meta_timeout=4000", ROLES.0)).assert_returns("stop", 0);
+}
+
+fn revoked_user_of_a_daemon_that_was_never_primary_gets_nothing() {
+    NODE.sh(&format!("cd /opt/nso; chown {STRANGER} cdb; chmod g+w ."));
+    start_service(STRANGER);
+    let trusting = format!("{} ipc_users={STRANGER}", ROLES.0);
+    Agent(&trusting).assert_returns("start", 0);
+    Agent(&trusting).assert_returns("stop", 0);
+    ROLES.assert_cannot_start("uid 65534");
 }
 
 fn stop_without_the_token_fails_beside_another_network_namespace() {

@@ -26,7 +26,7 @@ pub(crate) fn check(
     marks: &Marks,
     listener: Option<Process>,
 ) -> Result<(), Error> {
-    let Parameters { ports, north_down, rules, .. } = parameters;
+    let Parameters { installation, ports, north_down, rules, .. } = parameters;
     let has_only_firewall = ports.is_some() && north_down.is_none() && !rules.read_only;
     let processes = program::daemons(listener, parameters.flavour)?;
     if rules.strict || has_only_firewall {
@@ -40,7 +40,9 @@ pub(crate) fn check(
     // With `north_down`, the unit may run that command instead.
     let needs_close =
         !rules.managed && ports.is_some() && north_down.is_none() && !rules.stays_open;
-    if needs_close && !first_close::precedes(marks, &processes) {
+    let is_own =
+        |process: &Process| Some(*process) == listener || !installation.is_foreign(*process);
+    if needs_close && !first_close::precedes(marks, processes.iter().copied().filter(is_own)) {
         return Err(Error::NotClosed);
     }
     if rules.strict { check_strict(parameters, marks, processes) } else { Ok(()) }

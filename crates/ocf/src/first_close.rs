@@ -26,9 +26,8 @@ pub(crate) fn record(marks: &Marks) -> Result<(), Error> {
 }
 
 /// Whether `close` has run, and none of `daemons` was running by then.
-pub(crate) fn precedes(marks: &Marks, daemons: &[Process]) -> bool {
-    earlier_daemons(marks)
-        .is_some_and(|earlier| !daemons.iter().any(|daemon| earlier.contains(daemon)))
+pub(crate) fn precedes(marks: &Marks, mut daemons: impl Iterator<Item = Process>) -> bool {
+    earlier_daemons(marks).is_some_and(|earlier| !daemons.any(|daemon| earlier.contains(&daemon)))
 }
 
 /// The name of a resource for which `close` has run.

@@ -214,12 +214,8 @@ mod tests {
         fs::write(&conf, format!("<c><ha>{ha}</ha></c>")).unwrap();
         let problem = |fragment: &str, set: &str| {
             let path = directory.path().join("ncs.conf.d/a.conf");
-            crate::files::replace(
-                &path,
-                format!("<ncs-config>{fragment}</ncs-config>").as_bytes(),
-                0o644,
-            )
-            .unwrap();
+            let text = format!("<ncs-config>{fragment}</ncs-config>");
+            crate::files::replace(&path, text.as_bytes(), 0o644).unwrap();
             let set = format!("{set} northbound_ports=830 conf={}", conf.display());
             strict(&nso_with(&set), Needs::of_node)
         };

@@ -26,15 +26,20 @@ pub(crate) async fn is_free(daemon: &Daemon) -> bool {
             return false;
         }
     }
-    candidates.into_iter().all(|process| is_closed(&daemon.parameters, process).unwrap_or(false))
+    // The parameters may be wrong, so only a file that the daemon itself names can prove its port.
+    let port = |process| named_conf(process).and_then(|_| port_of(daemon, process));
+    candidates.into_iter().all(|process| is_closed(daemon, process, port(process)).unwrap_or(false))
         && is_port_taken(daemon.parameters.rules.ha_port).is_ok_and(|is_taken| !is_taken)
 }
 
 /// Whether a daemon in this network namespace is seen to listen at what may be its HA port.
 pub(crate) async fn is_open(daemon: &Daemon) -> bool {
     let candidates = candidates(daemon, None).await.unwrap_or_default();
-    let mut local = candidates.into_iter().filter(|process| process.shares_network());
-    local.any(|process| is_closed(&daemon.parameters, process).is_ok_and(|is_closed| !is_closed))
+    let Parameters { has_ha_port, rules, .. } = &daemon.parameters;
+    candidates.into_iter().filter(|process| process.shares_network()).any(|process| {
+        let port = port_of(daemon, process).or_else(|| has_ha_port.then_some(rules.ha_port));
+        is_closed(daemon, process, port).is_ok_and(|is_closed| !is_closed)
+    })
 }
 
 /// The processes that may be the resource's daemon. Unless `listener` is a daemon of a trusted user,
@@ -52,12 +57,11 @@ async fn candidates(daemon: &Daemon, listener: Option<Process>) -> Result<Vec<Pr
     Ok(found)
 }
 
-/// Whether `process` is known not to listen at its own HA port, which need not be the resource's.
-fn is_closed(parameters: &Parameters, process: Process) -> Result<bool, Error> {
-    let Parameters { flavour, installation, ports: listed, has_ha_port, rules, .. } = parameters;
+/// Whether `process` does not listen at `ha_port`, its own HA port, which is `None` if it is unknown.
+fn is_closed(daemon: &Daemon, process: Process, ha_port: Option<u16>) -> Result<bool, Error> {
+    let Parameters { flavour, installation, ports: listed, .. } = &daemon.parameters;
     let ports = process.tcp_ports()?;
-    if let Some(own) = port_of(parameters, process).or_else(|| has_ha_port.then_some(rules.ha_port))
-    {
+    if let Some(own) = ha_port {
         return Ok(!ports.contains(&own));
     }
     // Any port may be the HA port, unless the port is known to have another use.
@@ -70,9 +74,9 @@ fn is_closed(parameters: &Parameters, process: Process) -> Result<bool, Error> {
 }
 
 /// The HA port that `process` read at its start, if its file still tells.
-fn port_of(parameters: &Parameters, process: Process) -> Option<u16> {
-    let Parameters { flavour, installation, .. } = parameters;
-    if named_conf(process).is_none() || installation.has_changed_under(process).ok()? {
+fn port_of(daemon: &Daemon, process: Process) -> Option<u16> {
+    let Parameters { flavour, installation, .. } = &daemon.parameters;
+    if installation.has_changed_under(process).ok()? {
         return None;
     }
     let settings = installation.configuration_of(process).ok()?;

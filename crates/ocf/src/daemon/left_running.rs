@@ -8,7 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::Recorded;
-use super::{Daemon, Marks, processes};
+use super::{Daemon, Marks, ha_port, processes};
 use crate::files;
 use crate::parameters::Parameters;
 use crate::process::Process;
@@ -19,7 +19,7 @@ const RECORD: &str = "left-running";
 struct Contact {
     listener: Process,
     endpoint: Recorded,
-    /// The listener's user, if the agent has trusted that user.
+    /// The listener's trusted user, unless a free HA port makes it needless to ask the daemon.
     user: Option<u32>,
     access_file: Option<String>,
 }
@@ -28,7 +28,8 @@ struct Contact {
 pub(crate) async fn record(daemon: &Daemon) {
     let Ok(Some(listener)) = processes::launched(daemon).await else { return };
     let Some(endpoint) = daemon.orders.endpoint().await else { return };
-    let user = listener.user().filter(|user| daemon.orders.users.known().contains(user));
+    let trusted = listener.user().filter(|user| daemon.orders.users.known().contains(user));
+    let user = if ha_port::is_free(daemon).await { None } else { trusted };
     let access_file = daemon.parameters.installation.access_file.as_deref();
     let access_file = access_file.and_then(Path::to_str).map(str::to_owned);
     let contact = Contact { listener, endpoint: Recorded::new(&endpoint), user, access_file };
