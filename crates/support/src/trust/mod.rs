@@ -101,10 +101,10 @@ impl Trust {
         let is_reserved = |entry: &Entry| {
             !entry.is_in_shared_directory && (entry.owner == uid || self.includes(entry.owner))
         };
-        !path::is_abstract(path)
-            && std::path::absolute(path)
-                .and_then(|path| entries(&path))
-                .is_ok_and(|entries| entries.iter().all(is_reserved))
+        // An abstract name has no file, so making it absolute gives a path that cannot be read.
+        std::path::absolute(path)
+            .and_then(|path| entries(&path))
+            .is_ok_and(|entries| entries.iter().all(is_reserved))
     }
 
     /// Fails unless all these owners, of the listener or of a part of its path, are trusted.

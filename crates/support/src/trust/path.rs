@@ -25,7 +25,7 @@ pub struct Entry {
 }
 
 /// Whether `path` is a name without a file, which any user can bind.
-pub(super) fn is_abstract(path: &Path) -> bool {
+fn is_abstract(path: &Path) -> bool {
     path.as_os_str().as_bytes().starts_with(b"\0")
 }
 
