@@ -259,7 +259,7 @@ async fn a_restart_at_any_step_of_connecting_is_no_eviction() {
 
 #[tokio::test(start_paused = true)]
 async fn a_daemon_that_stops_slowly_is_closed_after_its_restart() {
-    for greeting in [Greeting::Close, Greeting::Unavailable] {
+    for greeting in [Greeting::Close, Greeting::Unavailable, Greeting::Silent] {
         let (mut daemon, holder) = holding(with_primary(), Goal::Primary).await;
         daemon.greet(greeting);
         daemon.close_ha_socket();
@@ -283,12 +283,15 @@ async fn an_unanswered_status_does_not_keep_a_daemon_open() {
 
 #[tokio::test(start_paused = true)]
 async fn a_daemon_that_admits_nobody_for_a_while_does_not_hide_an_eviction() {
-    let (daemon, mut old) = holding(with_primary(), Goal::Primary).await;
-    let mut new = keeper(&daemon);
-    until(&mut new, Report::is_at_goal).await;
-    daemon.greet(Greeting::Close);
-    sleep(3 * SECOND).await;
-    daemon.greet(Greeting::Accept);
-    assert_matches!(end_of(&mut old).await, Reason::Evicted);
-    assert_eq!((new.now().state, daemon.write("key", "value")), (State::Open, Ok(())));
+    for greeting in [Greeting::Close, Greeting::Silent] {
+        let (daemon, mut old) = holding(with_primary(), Goal::Primary).await;
+        let mut new = keeper(&daemon);
+        until(&mut new, Report::is_at_goal).await;
+        daemon.greet(greeting);
+        sleep(3 * SECOND).await;
+        assert_eq!(old.now().state, State::MayTakeWrites);
+        daemon.greet(Greeting::Accept);
+        assert_matches!(end_of(&mut old).await, Reason::Evicted);
+        assert_eq!((new.now().state, daemon.write("key", "value")), (State::Open, Ok(())));
+    }
 }

@@ -248,12 +248,13 @@ impl Error {
         }
     }
 
-    /// Whether the daemon has turned a new connection away, as it does while it stops or starts.
+    /// Whether the daemon has turned a new connection away or ignored it, as it does while it stops or starts.
     pub(crate) fn is_turned_away(&self) -> bool {
         self.is_not_listening()
             || matches!(
                 &*self.cause,
                 Cause::ClosedInHandshake { .. }
+                    | Cause::ConnectTimeout(_)
                     | Cause::Handshake { failure: HandshakeFailure::Unavailable, .. }
             )
     }

@@ -14,7 +14,7 @@ use tracing::debug;
 
 use super::socket::HaSocket;
 use crate::builder::Options;
-use crate::connect::connect;
+use crate::connect::{connect, with_connect_timeout};
 use crate::events::EventsBuilder;
 use crate::socket::{self, PROBE_WINDOW, SILENCE_LIMIT};
 use crate::{Error, Events};
@@ -99,7 +99,7 @@ impl Witness {
         let eviction = async {
             sleep(window).await;
             // A daemon that stops slowly admits nobody, and ends this connection in time.
-            while options.is_for_holder && turns_clients_away(options).await {
+            while options.is_for_holder && admits_nobody(options).await {
                 sleep(RETRY_DELAY).await;
             }
         };
@@ -133,10 +133,10 @@ async fn subscribe(options: Arc<Options>) -> Result<Events, Error> {
     Ok(events)
 }
 
-/// Whether a new connection is refused, or is closed in its handshake. A silent daemon does neither.
-async fn turns_clients_away(options: &Options) -> bool {
-    let handshake = timeout(CLOSE_WINDOW, connect(options, ClientKind::Maapi)).await;
-    handshake.is_ok_and(|outcome| outcome.is_err_and(|error| error.is_turned_away()))
+/// Whether a new connection is refused, or its handshake is cut off or gets no reply.
+async fn admits_nobody(options: &Options) -> bool {
+    let handshake = with_connect_timeout(options, connect(options, ClientKind::Maapi)).await;
+    handshake.is_err_and(|error| error.is_turned_away())
 }
 
 /// Probes whether the daemon is running. Nothing is sent, so no other client is disturbed.

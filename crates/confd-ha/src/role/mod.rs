@@ -62,8 +62,9 @@
 //! [`Holder::changed`] then fails with [`Reason::Evicted`]. **If the evicting program is no controller, such as a
 //! status query, nothing closes the daemon until you spawn another holder.**
 //!
-//! Like a [reconnecting client](crate::Builder::reconnect), a holder misses a takeover while it is disconnected. A
-//! daemon that is stopping counts as taken over if it still admits clients a second after it has closed the HA socket.
+//! Like a [reconnecting client](crate::Builder::reconnect), a holder misses a takeover while it is disconnected, or if
+//! the daemon stops within a second of the takeover. A daemon that is stopping counts as taken over if it still
+//! admits clients a second after it has closed the HA socket.
 //!
 //! # Limits
 //!
@@ -71,7 +72,7 @@
 //!
 //! - A restarted daemon is writable until the holder reaches it, unless you start the daemon in phases.
 //! - A hang, or a host that has lost power, is noticed within one and a half
-//!   [heartbeats](HolderBuilder::heartbeat). An evicted holder ends within 5 s.
+//!   [heartbeats](HolderBuilder::heartbeat). An evicted holder ends within 5 s, if the daemon admits clients.
 //! - If another program turns read-only mode off, the mode stays off until the next heartbeat. If another program
 //!   turns the mode on, the holder neither sees nor undoes that: the state stays `Open`, and writes are refused.
 //! - An earlier holder counts as such a program in two cases. The daemon may execute a request late that the holder
