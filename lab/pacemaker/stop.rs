@@ -8,7 +8,8 @@ use crate::lab;
 use crate::listeners::{LOG_ORDERS, listen, redirect_port_4600, start_proxy};
 use crate::nso_node::{
     Agent, CUSTOM, ISOLATED, NODE, ON_SOCKET, ON_TCP, ORDER, ORDER_AT_SOCKET, ROLES, SOCKET,
-    STRANGER, as_user, configure, end_all, reset, start_service, try_all, write_configuration,
+    STRANGER, as_user, assert_names_remedy, configure, end_all, reset, start_service, try_all,
+    write_configuration,
 };
 
 #[test]
@@ -32,6 +33,7 @@ const SITUATIONS: &[fn()] = &[
     wrong_ha_port_does_not_hide_a_primary,
     second_daemon_that_names_no_file_does_not_fail_the_stop,
     revoked_user_of_a_daemon_that_was_never_primary_gets_nothing,
+    revoked_user_gets_nothing_although_an_edit_hides_the_ha_port,
     stop_without_the_token_fails_beside_another_network_namespace,
     stop_without_the_token_looks_behind_a_proxy,
     stop_without_the_token_looks_at_the_ha_port_of_the_daemon_that_runs,
@@ -200,6 +202,17 @@ fn revoked_user_of_a_daemon_that_was_never_primary_gets_nothing() {
     Agent(&trusting).assert_returns("start", 0);
     Agent(&trusting).assert_returns("stop", 0);
     ROLES.assert_cannot_start("uid 65534");
+}
+
+fn revoked_user_gets_nothing_although_an_edit_hides_the_ha_port() {
+    configure(r#"<north xmlns="urn:quorate:fake-confd"><port>2099</port></north>"#);
+    NODE.sh(&format!("cd /opt/nso; chown {STRANGER} cdb; chmod g+w ."));
+    start_service(STRANGER);
+    let trusting = format!("{} ipc_users={STRANGER}", ROLES.0);
+    Agent(&trusting).assert_returns("start", 0);
+    NODE.sh("sed -i s/2099/2098/ /opt/nso/ncs.conf");
+    Agent(&trusting).assert_returns("stop", 0);
+    assert_names_remedy(ROLES.call("start"), 1);
 }
 
 fn stop_without_the_token_fails_beside_another_network_namespace() {

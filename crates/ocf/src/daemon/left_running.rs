@@ -8,10 +8,10 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::Recorded;
-use super::{Daemon, Marks, ha_port, processes};
+use super::{Daemon, Marks, processes};
 use crate::files;
 use crate::parameters::Parameters;
-use crate::process::Process;
+use crate::process::{Process, is_port_taken};
 
 const RECORD: &str = "left-running";
 
@@ -19,7 +19,7 @@ const RECORD: &str = "left-running";
 struct Contact {
     listener: Process,
     endpoint: Recorded,
-    /// The listener's trusted user, unless a free HA port makes it needless to ask the daemon.
+    /// The listener's trusted user, if the resource's HA port still has a listener.
     user: Option<u32>,
     access_file: Option<String>,
 }
@@ -28,8 +28,9 @@ struct Contact {
 pub(crate) async fn record(daemon: &Daemon) {
     let Ok(Some(listener)) = processes::launched(daemon).await else { return };
     let Some(endpoint) = daemon.orders.endpoint().await else { return };
-    let trusted = listener.user().filter(|user| daemon.orders.users.known().contains(user));
-    let user = if ha_port::is_free(daemon).await { None } else { trusted };
+    let was_primary = is_port_taken(daemon.parameters.rules.ha_port).unwrap_or(false);
+    let user =
+        listener.user().filter(|uid| was_primary && daemon.orders.users.known().contains(uid));
     let access_file = daemon.parameters.installation.access_file.as_deref();
     let access_file = access_file.and_then(Path::to_str).map(str::to_owned);
     let contact = Contact { listener, endpoint: Recorded::new(&endpoint), user, access_file };
