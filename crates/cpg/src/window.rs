@@ -1,21 +1,26 @@
-//! Follows a member's messages until their *echoes*: their deliveries to that same member.
+//! Tracks a member's messages while they are in flight, from the send to the *echo*: the delivery of a message
+//! to the member that sent it.
 //!
-//! Messages have no id on the wire, and an overloaded daemon drops unfragmented ones silently. So the
-//! echoes are a subsequence of what was sent. An echo is matched with the oldest message in flight that
-//! looks the same, and the messages before that one count as dropped. The match is never too late, but it is
-//! too early if the daemon has dropped a *twin*: an earlier message that looks the same.
+//! Messages have no id on the wire, and an overloaded daemon silently drops unfragmented messages. So the
+//! echoes are a subsequence of the messages sent. The window matches an echo with the oldest message in flight
+//! that has the same [`fingerprint`], and counts all older messages in flight as dropped. Messages with the
+//! same fingerprint are *twins*. The window never picks a later message than the echo belongs to, but picks an
+//! earlier twin if the daemon has dropped that twin.
 //!
 //! A match is *exact* if the message has no later twin in flight, or is a fragment that the daemon has
-//! accepted, which it never drops. That proves all matches since the last such drop.
+//! accepted, since the daemon never drops an accepted fragment. An exact match also proves all earlier matches,
+//! back to the last drop that the window has detected.
 //!
-//! If no exact match comes by itself, a *marker* forces one. It is the first fragment of an empty message
-//! that never ends, which receivers ignore. The member's own leave is ordered after all its messages, so
-//! it decides those that are left.
+//! If the member's own traffic produces no exact match, the window forces an exact match by sending a *marker*:
+//! the first fragment of an empty message that is never completed. Receivers ignore markers. The member's leave
+//! is ordered after all its messages, so a message that is still in flight when the leave is delivered counts
+//! as dropped.
 //!
-//! A long message that was dropped is replaced by its [`Spare`].
+//! If the daemon drops a message of more than [`LONG`] bytes, the window sends a copy, the [`Spare`], instead.
 //!
-//! A few messages that are longer than a fragment fill the daemon's queue, so the next stays unread until
-//! a new ring has formed, and can be dropped then. The window follows those after the member has closed.
+//! A few messages that are longer than a fragment are enough to fill the daemon's send queue. The daemon then
+//! leaves the next message unread until a new ring has formed, and may drop the message at that point. So the
+//! window keeps tracking messages of this size after the member has closed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,13 +43,13 @@ use crate::spare::Spare;
 /// What one packet of corosync's send queue holds with knet.
 const PACKET: usize = 65_436;
 
-/// A whole message needs a [`Spare`] if it is longer than this, and so can take more than 8 packets.
+/// An unfragmented message needs a [`Spare`] if it is longer than this, and so can take more than 8 packets.
 const LONG: usize = 8 * PACKET - 1024;
 
 /// After this long without an exact match, the messages in flight may have been dropped.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 
-/// How long a confirmation waits for an exact match to come by itself.
+/// How long a confirmation waits for an exact match before the window sends a marker.
 const PROOF_DELAY: Duration = Duration::from_millis(50);
 
 /// How soon a marker is repeated if the daemon has not accepted it.
@@ -67,21 +72,24 @@ pub(crate) struct SendWindow {
     unanswered: usize,
     /// The number of echoes so far.
     echoes: u64,
-    /// The marks of the messages that were matched since the last exact match.
+    /// The marks of the messages that were matched since the last exact match. A *mark* is the id under which a
+    /// message awaits its confirmation in [`Confirmations`].
     unproven: Vec<u64>,
-    /// When the messages in flight were last known not to include dropped ones, or were followed by an
-    /// accepted fragment.
+    /// The last time that no message in flight could have been dropped, or that the daemon accepted a fragment,
+    /// whose echo will reveal any earlier drop.
     exact_at: Instant,
     marker_at: Option<Instant>,
     /// Whether a missing echo proves that no member has the message.
     may_resend: bool,
     spare: Option<Spare>,
-    /// A change of the group has interrupted a fragmented message, whose last fragment is not sent yet.
+    /// Whether a membership change has interrupted a fragmented message, and the last fragment of the new
+    /// attempt has not been sent yet.
     is_restarting: bool,
     has_left: bool,
-    /// The member, and how long the window may outlive it.
+    /// The member's key, and how long the window may keep the connection open after the member has closed.
     lingers: Option<(Key, Duration)>,
-    /// Held while it does.
+    /// Held while the window keeps the connection of a closed member open, so that a new join waits for the
+    /// connection to close.
     abandoned: Option<Abandoned>,
 }
 
@@ -91,7 +99,8 @@ struct Sent {
     fingerprint: u64,
     cost: usize,
     kind: Kind,
-    /// Set if its echo confirms a message.
+    /// The message's mark, if the sender awaits a confirmation. Of a fragmented message, only the last fragment
+    /// has the mark.
     mark: Option<u64>,
     /// Whether a later twin needs a confirmation.
     has_marked_twin: bool,
@@ -134,8 +143,10 @@ impl SendWindow {
         }
     }
 
-    /// Lets the window send long messages again, if the transport loses no event. Over a socket, the
-    /// daemon discards an event that the kernel refuses, so the others would get that message twice.
+    /// Lets the window send a dropped long message again, if the transport loses no events.
+    ///
+    /// Over a socket, the daemon discards an event that the kernel refuses. An echo can then be missing
+    /// although the message was delivered, and a resend would deliver the message to the other members twice.
     pub(crate) fn over(self, transport: Option<Transport>) -> Self {
         Self { may_resend: transport == Some(Transport::Shm), ..self }
     }
@@ -149,7 +160,7 @@ impl SendWindow {
         self.in_flight.iter().any(|sent| sent.fingerprint == fingerprint)
     }
 
-    /// Returns whether the echo of this payload could be taken for that of a dropped twin.
+    /// Returns whether the echo of this payload could be mistaken for the echo of a dropped twin.
     fn has_suspect_twin(&self, payload: &[u8]) -> bool {
         self.has_in_flight(fingerprint(None, payload)) && now() >= self.exact_at + SUSPECT_AFTER
     }
@@ -167,7 +178,8 @@ impl SendWindow {
         self.in_flight.push_back(sent);
     }
 
-    /// Keeps a copy of a message that is being sent, if it is long. Returns its kind.
+    /// Keeps a [`Spare`] of a message that is being sent, if the message is long and may be sent again. Returns
+    /// the message's kind.
     fn keep(&mut self, payload: &[u8], mark: Option<u64>) -> Kind {
         if payload.len() <= LONG || !self.may_resend {
             return Kind::Unfragmented;
@@ -195,7 +207,7 @@ impl SendWindow {
             self.confirmations.matched(mark, number);
             self.unproven.push(mark);
         }
-        // The search for a twin takes linear time, so it is made only for a confirmation.
+        // The search for a twin takes linear time, so skip it unless a confirmation depends on the result.
         let is_awaited = sent.has_marked_twin || !self.unproven.is_empty();
         if sent.kind == Kind::AcceptedFragment
             || self.in_flight.is_empty()
@@ -210,8 +222,11 @@ impl SendWindow {
         warning
     }
 
-    /// Counts the oldest messages as dropped, which the `Events` report before the echo `number`. Returns a
-    /// warning, unless none is lost: the daemon never drops a fragment, and a long message is sent again.
+    /// Counts the oldest `count` messages in flight as dropped. The `Events` report the drop before the echo
+    /// with the given `number`.
+    ///
+    /// Returns a warning, unless no message is lost: the daemon never drops a fragment, and a long message is
+    /// sent again.
     #[cold]
     fn discard(&mut self, count: usize, number: u64) -> Option<String> {
         if let Some(long) = self.in_flight.range_mut(..count).find(|sent| sent.kind == Kind::Long) {
@@ -225,7 +240,7 @@ impl SendWindow {
         let oldest = self.in_flight.iter().take(count);
         let dropped = oldest.filter(|sent| sent.kind == Kind::Unfragmented).count();
         if dropped > 0 {
-            // The unproven messages may be those that were really dropped.
+            // An unproven match may have picked the wrong twin, so its message may be among the real drops.
             self.decide(false);
             self.confirmations.dropped(dropped, number);
         }
@@ -271,8 +286,8 @@ impl Gate<Cpg> for SendWindow {
             Call::Fragments(parts, _) => cost_of(parts),
             Call::Request(_) => 0,
         };
-        // The daemon has to accept a whole attempt before the next change, however slow the ring is. So
-        // the next attempt waits for an empty window, and then gets twice the room.
+        // The daemon has to accept all fragments of a message before the next membership change, however slow
+        // the ring is. So a restarted message waits for an empty window, and may then use twice the limit.
         let limit = match request {
             Call::Fragments(parts, _) if self.is_restarting => match parts.kind() {
                 FragmentType::First => 0,
@@ -325,7 +340,7 @@ impl Gate<Cpg> for SendWindow {
         self.unanswered = self.unanswered.saturating_sub(1);
         let newest_first = self.in_flight.iter_mut().enumerate().rev();
         let mut fragments = newest_first.filter(|(_, sent)| sent.kind == Kind::UnansweredFragment);
-        // Its echo can have arrived first.
+        // The fragment is no longer in flight if its echo has arrived before this reply.
         let Some((index, sent)) = fragments.nth(self.unanswered) else { return };
         if status.is_ok() {
             sent.kind = Kind::AcceptedFragment;
@@ -362,7 +377,8 @@ impl Gate<Cpg> for SendWindow {
     }
 
     fn linger(&mut self) -> Duration {
-        // A leave has had its deadline, and its error has told of the messages.
+        // `leave` has already waited until its deadline, and its error has told the caller about the messages
+        // in flight. So a member that has called `leave` gets no extra time.
         let lingers = self.lingers.as_ref().filter(|_| !self.confirmations.has_left());
         let Some((member, limit)) = lingers else { return FLUSH_LIMIT };
         self.abandoned = member.abandon();
@@ -392,19 +408,21 @@ fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
-/// Returns the most room that a payload takes in corosync's send queue. If it is longer than a packet,
-/// corosync leaves the rest of its last packet unused.
+/// Returns the most room that a payload takes in corosync's send queue. If a message is longer than a packet,
+/// corosync leaves the rest of the message's last packet unused.
 fn cost(payload_len: usize) -> usize {
     let len = QUEUE_OVERHEAD + payload_len;
     if len < PACKET { len } else { len + PACKET }
 }
 
-/// Returns what the next fragment takes of the window. A marker has to pass a full one.
+/// Returns how much of the window the next fragment takes. A marker takes nothing, because it must be sent even
+/// when the window is full.
 fn cost_of(parts: &Fragments) -> usize {
     if parts.payload().is_empty() { 0 } else { cost(parts.fragment().len()) }
 }
 
-/// Hashes the length and the ends of a payload. A collision only makes twins of two messages.
+/// Hashes the length and both ends of a payload. A collision is harmless: the two messages are merely treated
+/// as twins.
 fn fingerprint(fragment: Option<FragmentType>, payload: &[u8]) -> u64 {
     let mix =
         |hash: u64, word: u64| (hash.rotate_left(26) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -434,8 +452,9 @@ mod tests {
         GroupName::new("g").unwrap()
     }
 
-    /// Sends six messages of two payloads, of which the daemon drops some, and then a marker. Each
-    /// argument has one bit per message. At most `lag` messages are sent ahead of their echoes.
+    /// Sends six messages, each with one of two payloads, and then a marker. The daemon drops some of the
+    /// messages. `payloads`, `dropped` and `marked` have one bit per message. At most `lag` messages are sent
+    /// ahead of their echoes.
     fn check(payloads: u32, dropped: u32, marked: u32, lag: usize) {
         let us = Address::default();
         let confirmations = Arc::<Confirmations>::default();
