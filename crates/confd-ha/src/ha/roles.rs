@@ -1,4 +1,6 @@
-//! The roles that the commands on the open HA socket have given the node.
+//! Tracks the role that the commands on the open HA socket have given the node.
+//!
+//! A *role command* is `be_primary`, `be_secondary`, `be_relay` or `be_none`. A *join* is a `be_secondary` command.
 
 use quorate_codec::confd_ha::{BeSecondary, HaState, Order};
 use tokio::time::Instant;
@@ -8,11 +10,11 @@ use crate::{HaView, Synchronised};
 
 #[derive(Debug, Default)]
 pub(crate) struct Roles {
-    /// The last command that has succeeded, unless its role may have ended without an event.
+    /// The last role command that has succeeded. `None` if the role that it set may have ended without an event.
     pub(crate) confirmed: Option<Confirmed>,
-    /// The last command, if its outcome is not known yet.
+    /// The last role command, if its outcome is not known yet.
     pub(crate) pending: Option<RoleCommand>,
-    /// Whether the call of `pending` was cancelled or has timed out.
+    /// Whether the call that sent `pending` was cancelled or has timed out.
     is_abandoned: bool,
 }
 
@@ -31,7 +33,8 @@ pub(crate) struct Confirmed {
 }
 
 impl Roles {
-    /// Whether a call has ended whose command may yet replace `role`, or may have done so.
+    /// Returns whether the node may have left `role`, or may still leave it, because the call that sent the pending
+    /// command was cancelled or has timed out, and the command sets a different role.
     pub(crate) fn may_have_left(&self, role: HaState) -> bool {
         self.is_abandoned && self.pending.as_ref().is_some_and(|command| command.view.role != role)
     }
@@ -68,7 +71,9 @@ impl Roles {
         self.pending = None;
     }
 
-    /// Confirms a join that has no reply, unless a different or later command has followed it.
+    /// Confirms a pending join whose success was reported by an event instead of a reply.
+    ///
+    /// Does nothing if the pending command is not the join in `joined`, or was sent after the event was received.
     pub(super) fn joined(&mut self, joined: &Joined) {
         let is_that_join = |command: &&mut RoleCommand| {
             command.sent < joined.received && command.view == secondary_of(&joined.order)
@@ -85,7 +90,7 @@ impl Roles {
 pub(crate) struct Joined {
     pub(crate) order: BeSecondary,
     pub(crate) received: Stamp,
-    /// Unknown if the event may be that of an earlier join.
+    /// Whether the node is in sync with its primary. `Unknown` if the event may belong to an earlier join.
     pub(crate) synchronised: Synchronised,
 }
 

@@ -22,7 +22,7 @@ use crate::{Builder, Client, Error, ErrorKind, Events, HaState, NodeId, Reconnec
 /// How long NSO may take to change its role. The Pacemaker agent allows the same time.
 const NSO_ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long the search for a primary to keep may delay the first block.
+/// How long `keep_primary` may delay the first block while the holder checks whether the daemon is the primary.
 const KEEPING_LIMIT: Duration = Duration::from_secs(2);
 
 /// A request that changes the daemon.
@@ -50,8 +50,9 @@ pub(super) struct Daemon {
     loss: Option<Reason>,
     /// A subscription that is older than the HA socket, and so ends with the same run of the daemon.
     ///
-    /// A client tells a restart from an eviction by its liveness connection, which it opens after the HA socket.
-    /// This subscription covers the time in between, and is dropped when the first session starts.
+    /// A client tells a restart from an eviction by its *liveness connection*, a second connection that survives an
+    /// eviction. The client opens that connection after the HA socket. This subscription covers the time in between,
+    /// and is dropped when the first session starts.
     witness: Option<Events>,
     /// A block that was sent and is unanswered. It is kept when the goal changes, so that the next request can
     /// wait for it. The daemon could otherwise execute the block after a later opening.
@@ -62,14 +63,14 @@ pub(super) struct Daemon {
 }
 
 impl Daemon {
-    /// Reads the token file and the access file. If one is unreadable, each call that needs it tries again.
+    /// Reads the token file and the access file. If a file is unreadable, each call that needs the file tries again.
     pub(super) fn new(
         confd: Builder,
         node: NodeId,
         heartbeat: Duration,
         client: watch::Sender<Option<Client>>,
     ) -> Self {
-        // Any schedule gives a client a liveness connection. This schedule never reconnects.
+        // Any `Reconnect` schedule gives a client a liveness connection. This schedule never reconnects.
         let mut confd = confd.reconnect(Reconnect::new().attempts(0)).for_holder();
         let access_file = confd.selected_access_file();
         let _reported_later = [confd.read_token_file(), confd.read_access_file()];
@@ -201,7 +202,7 @@ impl Daemon {
 
     async fn block_writes(&mut self) -> Result<(), Reason> {
         self.request_block().await?;
-        // The daemon may execute an earlier opening after this block, so block again once that has been answered.
+        // The daemon may execute an earlier opening after this block, so block again once the opening is answered.
         if self.opening.is_some() {
             let _any_outcome = self.await_opening().await?;
             self.request_block().await?;
@@ -233,7 +234,7 @@ impl Daemon {
         Ok(self.await_opening().await??)
     }
 
-    /// Returns the outcome of the opening in flight. The outer error means that it is still unanswered.
+    /// Returns the outcome of the opening in flight. The outer error means that the opening is still unanswered.
     async fn await_opening(&mut self) -> Result<Result<(), Error>, Reason> {
         let reply = timeout(patience(self.heartbeat), finish(&mut self.opening));
         reply.await.map_err(|_| Reason::Unresponsive)

@@ -1,4 +1,4 @@
-//! The program's handle.
+//! [`Holder`], the handle through which a program controls the task, and its builder.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -71,14 +71,15 @@ impl Holder {
         }
     }
 
-    /// Sets the goal, and cancels a copy that is in progress. Does nothing if that is the goal already, or
+    /// Sets the goal, and cancels a copy that is in progress. Does nothing if `goal` is the goal already, or
     /// if the holder has ended.
     ///
     /// **Set [`Goal::Primary`] once for each election.** Setting it again after it has fallen back promotes
     /// the node again. The holder promotes any database, even an incomplete or a stale one.
     pub fn set_goal(&self, goal: Goal) {
         self.report.send_if_modified(|report| {
-            // A holder that may still keep a primary reports the goal closed, but does not pursue it yet.
+            // Until `keep_primary` has checked the daemon's role, the report shows `Goal::Closed`, but the task does
+            // not pursue that goal yet. Setting the same goal must therefore count as a change.
             let is_new = (report.goal != goal || report.may_keep_primary) && report.end().is_none();
             if is_new {
                 report.set_goal(goal);
@@ -278,7 +279,7 @@ impl UnwindSafe for Wakeup {}
 impl RefUnwindSafe for Wakeup {}
 
 impl Wakeup {
-    /// Is ready if there may be a report that `seen` has not seen.
+    /// Returns `Ready` if there may be a report that the receiver `seen` has not seen.
     fn poll(&mut self, cx: &mut Context<'_>, seen: &watch::Receiver<Report>) -> Poll<()> {
         let changed = self.0.get_or_insert_with(|| {
             let mut seen = seen.clone();
@@ -291,7 +292,7 @@ impl Wakeup {
     }
 }
 
-/// A clone of a handle is polled by a task of its own.
+/// A clone starts without a future, because another task polls the cloned handle.
 impl Clone for Wakeup {
     fn clone(&self) -> Self {
         Self(None)

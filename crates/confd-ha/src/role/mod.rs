@@ -1,7 +1,10 @@
 //! Keeps a daemon in the role that the program has chosen.
 //!
-//! The program gives a [`Holder`] a [`Goal`]. The holder brings the daemon there, and [reports](Report) what
-//! holds. It has no election, does not fence, and stores nothing.
+//! The program gives a [`Holder`] a [`Goal`]. The holder brings the daemon to that goal, and [reports](Report) the
+//! daemon's state. The holder runs no election, does not fence, and stores nothing.
+//!
+//! A daemon is *closed* when it is read-only and in the role none. A primary is *open* when it accepts writes. A daemon
+//! *joins* a primary to become its secondary, and starts with a *copy* of the primary's database.
 //!
 //! **The holder has never run against a real daemon**, like the rest of this crate. It relies on read-only
 //! mode and on how a daemon evicts a controller, so run `quorate confd conformance` on yours.
@@ -44,8 +47,8 @@
 //! # Faults
 //!
 //! A fault is a command that fails, or a daemon that restarts, hangs or loses its role. After any fault the
-//! holder blocks writes, and tries that four times a second until the daemon confirms. Other steps that keep
-//! failing are tried less and less often, down to once in 8 s.
+//! holder blocks writes, and retries the request four times a second until the daemon confirms. Other steps that keep
+//! failing are retried with exponential backoff, up to an interval of 8 s.
 //!
 //! - A primary's goal falls back to closed. **A holder never promotes again by itself**, because another node may
 //!   have become primary.
@@ -75,9 +78,9 @@
 //!   [heartbeats](HolderBuilder::heartbeat). An evicted holder ends within 5 s, if the daemon admits clients.
 //! - If another program turns read-only mode off, the mode stays off until the next heartbeat. If another program
 //!   turns the mode on, the holder neither sees nor undoes that: the state stays `Open`, and writes are refused.
-//! - An earlier holder counts as such a program in two cases. The daemon may execute a request late that the holder
-//!   had sent before its eviction. And a holder that is disconnected, as after a restart, blocks writes without
-//!   knowing of a successor.
+//! - An earlier holder can change read-only mode in the same way, in two cases. The daemon may be late in executing a
+//!   request that the earlier holder sent before its eviction. And a holder that is disconnected, as after a restart,
+//!   blocks writes without knowing that a new holder has taken over.
 //! - Nothing happens while the process is paused or its runtime is blocked.
 //! - A transaction that was open before writes were blocked may still commit.
 

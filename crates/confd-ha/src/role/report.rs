@@ -1,4 +1,4 @@
-//! What the program asks for, and what holds.
+//! The goal that a program sets, and the holder's report of the daemon's state.
 
 use std::fmt;
 
@@ -37,7 +37,8 @@ pub enum State {
     Copying,
     /// The daemon is a secondary, and has reported the end of its copy.
     ///
-    /// It can lack the latest writes: a secondary that is cut off notices that only after three ticks.
+    /// The database can lack the latest writes: a secondary notices that it is cut off only after three missed
+    /// *ticks*, the keep-alive messages between a primary and its secondaries.
     InSync,
     /// The daemon is read-only, in the role none.
     Closed,
@@ -67,7 +68,7 @@ pub struct Report {
     /// Counts the goals, so that the task can tell when the goal has been replaced.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) revision: u64,
-    /// Whether the holder has yet to look for a primary to keep.
+    /// Whether `keep_primary` is set, and the holder has yet to check whether the daemon is the primary.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) may_keep_primary: bool,
 }
@@ -82,7 +83,7 @@ pub enum Reason {
     Disconnected,
     /// A heartbeat or an answer is overdue.
     Unresponsive,
-    /// The daemon reports another role than the one that it was given.
+    /// The daemon reports a role other than the role that the holder gave it.
     LostRole,
     /// The holder was [evicted](ErrorKind::Evicted), and has ended.
     Evicted,
@@ -95,7 +96,7 @@ pub enum Reason {
 impl Report {
     /// Returns `true` if the state is the one that the goal asks for. A stopped daemon counts as closed.
     ///
-    /// That includes a goal that has [fallen back](Self::fell_back).
+    /// This method also returns `true` if the goal has [fallen back](Self::fell_back), and the daemon is closed.
     pub fn is_at_goal(&self) -> bool {
         match self.goal {
             Goal::Closed => matches!(self.state, State::Closed | State::Stopped),
@@ -120,7 +121,8 @@ impl Report {
             Self { goal, state, may_keep_primary, revision: self.revision + 1, ..Self::default() };
     }
 
-    /// Records whether the holder has found a primary to keep. The revision stays, so that the pursuit goes on.
+    /// Records whether the holder has found a primary to keep. The revision stays the same, because a new revision
+    /// would cancel the task's current attempt to reach the goal.
     pub(super) fn decide_keeping(&mut self, is_primary: bool) {
         self.may_keep_primary = false;
         if is_primary {

@@ -38,8 +38,8 @@ impl Reporter {
         self.update(|report| report.set_state(state)).await;
     }
 
-    /// Changes the report. If the goal has been replaced, before or by `change`, this never returns, so that the
-    /// pursuit of the old goal sends nothing more.
+    /// Changes the report. If the goal was replaced before this call, or `change` replaces it, the future never
+    /// completes, so that the task sends nothing more for the old goal.
     pub(super) async fn update(&self, change: impl FnOnce(&mut Report)) {
         let mut is_current = false;
         let mut changed = None;
@@ -61,7 +61,8 @@ impl Reporter {
         }
     }
 
-    /// Returns a function that sets the state to `MayTakeWrites`, which is true for any goal.
+    /// Returns a function that sets the state to `MayTakeWrites`. That state is correct for any goal, so the function
+    /// does not check whether the goal has been replaced.
     pub(super) fn withdrawal(&self) -> impl FnOnce() + use<> {
         let report = self.report.clone();
         move || {
@@ -89,7 +90,7 @@ impl Reporter {
     }
 }
 
-/// Ends the report if the task is dropped with its runtime.
+/// Publishes the last report if the task is dropped because its runtime shuts down.
 impl Drop for Reporter {
     fn drop(&mut self) {
         self.end(Reason::Ended);

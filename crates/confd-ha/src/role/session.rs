@@ -1,4 +1,4 @@
-//! The daemon's events and status, from the moment when the holder has ended or adopted its role.
+//! Follows the daemon's events and status, once the holder has ended the daemon's previous role or kept a primary.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::{Client, ErrorCode, Event, Events, HaEvent, HaState, Node, NodeId, St
 /// How long a join may go without an outcome before it is sent again. Each further wait is twice as long.
 const FIRST_REPETITION: Duration = Duration::from_secs(30);
 
-/// A client and a subscription. Neither reconnects, so a session ends with the daemon's run.
+/// A client and a subscription. Neither reconnects, so a session ends when the daemon stops or restarts.
 pub(super) struct Session {
     client: Client,
     events: Events,
@@ -35,7 +35,7 @@ impl Session {
     pub(super) async fn join(&mut self, primary: &Node) -> Result<(), Reason> {
         let limit = self.client.options().sync_timeout.unwrap_or(Duration::MAX);
         timeout(limit, self.copy(primary)).await.map_err(|_| Reason::Unresponsive)??;
-        // The status may lag behind the event, so allow it until the next event or heartbeat.
+        // The status may lag behind the event, so give the status until the next event or heartbeat to catch up.
         if self.status().await?.state != HaState::Secondary {
             self.next_event(HaState::Secondary).await?;
         }
@@ -48,7 +48,7 @@ impl Session {
         if status.state == role { Ok(status) } else { Err(Reason::LostRole) }
     }
 
-    /// Waits for an HA event, or for a heartbeat, which is `None`.
+    /// Waits for an HA event or a heartbeat. Returns `None` for a heartbeat.
     ///
     /// Fails if a heartbeat is overdue, or if the event says that the daemon has left `role`.
     pub(super) async fn next_event(&mut self, role: HaState) -> Result<Option<HaEvent>, Reason> {
@@ -66,9 +66,9 @@ impl Session {
 
     /// Sends the join until the daemon reports its outcome.
     ///
-    /// A copy can fail without an event, and the status does not tell a failed copy from a running one. Sending
-    /// the join again restarts a failed copy, and should leave a running one alone. Because the waits double, a
-    /// long copy ends even on a daemon that starts it anew.
+    /// A copy can fail without an event, and the status does not tell a failed copy from a running copy. Sending
+    /// the join again restarts a failed copy, and should leave a running copy alone. Because the waits double, a
+    /// long copy finishes even on a daemon that restarts the copy for each join.
     async fn copy(&mut self, primary: &Node) -> Result<(), Reason> {
         let mut wait = FIRST_REPETITION;
         let code = loop {
@@ -81,7 +81,7 @@ impl Session {
         };
         let error = self.client.refused("be-secondary", Refusal::new(code));
         let error = error.with_primary(&primary.address);
-        // The event does not name its join. If it may be that of an earlier join, the latest may still run.
+        // The event does not name its join. If the event belongs to an earlier join, the latest join may still run.
         let may_be_earlier = wait != FIRST_REPETITION || code == ErrorCode::HaAbort;
         Err(if may_be_earlier { error.ambiguous() } else { error }.into())
     }

@@ -160,7 +160,7 @@ impl Task {
         }
     }
 
-    /// Opens a daemon that has the role primary, and holds it there.
+    /// Allows writes on a daemon that has the role primary, and holds the daemon in the state `Open`.
     async fn lead(&mut self, session: &mut Session) -> Result<!, Reason> {
         self.open(session, HaState::Primary).await?;
         self.hold(session, HaState::Primary, State::Open).await
@@ -243,7 +243,8 @@ impl Task {
         ended
     }
 
-    /// Blocks writes. If that takes a while, the reported state is too old to trust, and is withdrawn.
+    /// Blocks writes. If the block takes longer than `RETRY_INTERVAL`, the reported state is too old to trust, and
+    /// becomes `MayTakeWrites`.
     async fn block_promptly(&mut self) -> Result<(), Reason> {
         let withdrawal = self.reporter.withdrawal();
         let mut blocked = pin!(self.insist(Command::Block));

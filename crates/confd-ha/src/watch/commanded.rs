@@ -1,12 +1,15 @@
-//! Shows the role that a command has set, until the events catch up or something later is known.
+//! Lets a watch report the role that a command has set, before the command's event arrives.
 //!
-//! A reply and its event arrive on different sockets, so the model can be several commands behind. The
-//! confirmed role therefore takes precedence over it. That ends when:
+//! The *confirmed role* is the role set by the client's last successful command. The [`Model`] holds the role that
+//! the daemon's events and statuses have shown. A command's reply and its event arrive on different sockets, so the
+//! model can be several commands behind. The confirmed role therefore takes precedence over the model, until:
 //!
-//! - the HA socket ends, or a command is sent that can end the role without an event;
-//! - an event or a status that is known to be later shows another role;
-//! - the event socket is lost, which may be the first sign of a restart;
-//! - the model has not agreed within the time for which a hang can go unnoticed anyway.
+//! - the HA socket ends, or the client sends a command that can end the role without an event;
+//! - an event or a status that is known to be newer than the command shows another role;
+//! - `IsPrimary`, `IsNone` or any newer event about the role matches none of the client's commands (see [`ends`]);
+//! - the event socket is lost, which may be the first sign that the daemon has restarted;
+//! - the model still does not agree, or a heartbeat is missed, when the reply is as old as `patience`. A hung daemon
+//!   can go unnoticed for that long anyway.
 
 use std::time::Duration;
 
@@ -21,21 +24,22 @@ use crate::stamp::Stamp;
 
 #[derive(Debug)]
 pub(super) struct Commanded {
-    /// How long a reply stands against the model.
+    /// How long after the reply the confirmed role takes precedence over a model that does not agree.
     patience: Duration,
-    /// The roles of the commands that were sent until then are not shown.
+    /// A command that was sent at or before this time no longer determines the reported role.
     ended: Stamp,
-    /// When `NoPrimary` was read, unless a join has reported since.
+    /// When the last `NoPrimary` event was read. Reset to the default when an event reports a successful join.
     lost_primary: Stamp,
 }
 
 impl Commanded {
-    /// Starts with the next command. Of a role that is older, a status tells more.
+    /// Ignores the commands that have already been sent, because a status says more about the role that they set.
     pub(super) fn new(patience: Duration) -> Self {
         Self { patience, ended: Stamp::now(), lost_primary: Stamp::default() }
     }
 
-    /// Returns the confirmed role, with what the model knows of it.
+    /// Returns the confirmed role, if it still applies. If the model shows the same role and is not in doubt, the
+    /// view includes the model's details, such as the secondaries.
     pub(super) fn view(&self, model: &Model, history: &History) -> Option<HaView> {
         let commanded = &self.standing(model, history)?.command.view;
         let reported =
@@ -48,7 +52,7 @@ impl Commanded {
         Some(view)
     }
 
-    /// Returns when the confirmed role ends, unless the model agrees by then.
+    /// Returns when the confirmed role expires, or `None` if no confirmed role applies or the model agrees with it.
     pub(super) fn deadline(&self, model: &Model, history: &History) -> Option<Instant> {
         let confirmed = self.standing(model, history)?;
         let is_certain = model.is_connected() && !model.is_doubted();
@@ -56,7 +60,8 @@ impl Commanded {
         confirmed.time.checked_add(self.patience).filter(|_| !agrees)
     }
 
-    /// Leaves the role to a status if the deadline has passed.
+    /// Ends the confirmed role if its deadline has passed, and puts the model in doubt, so that the watch requests a
+    /// status.
     pub(super) fn expire(&mut self, model: &mut Model, history: &History) {
         if self.deadline(model, history).is_some_and(|deadline| deadline <= Instant::now()) {
             self.end_confirmed(history, |_| true);
@@ -64,21 +69,26 @@ impl Commanded {
         }
     }
 
-    /// Takes note of a status that was requested after `requested`.
+    /// Ends the confirmed role if a status that is newer than the command's reply shows a different `role`.
+    ///
+    /// `requested` is a time before the status request was sent.
     pub(super) fn status(&mut self, role: HaState, requested: Stamp, history: &History) {
         self.end_confirmed(history, |confirmed| {
             confirmed.answered < requested && confirmed.command.view.role != role
         });
     }
 
-    /// Takes note of a lost event socket, or of an event that cannot be read.
+    /// Handles a lost event socket or an unreadable event: ends the role of every command sent so far, unless the
+    /// subscription [predates the HA socket](predates_ha_socket).
     pub(super) fn lose_events(&mut self, model: &Model, history: &History) {
         if !predates_ha_socket(model.cursor(), history) {
             self.ended = Stamp::now();
         }
     }
 
-    /// Takes note of an event that the model has applied. `has_command` is whether one explains it.
+    /// Handles an event that the model has already applied.
+    ///
+    /// `has_command` is true if one of the client's commands can have caused the event.
     pub(super) fn apply(
         &mut self,
         event: &Event,
@@ -91,7 +101,8 @@ impl Commanded {
                 self.apply_ha(event, has_command, model, history);
             }
             Event::Lost { .. } => self.lose_events(model, history),
-            // A later reply shows that this silence is over.
+            // The daemon was silent for `patience`. A more recent reply shows that the silence is over, so the
+            // confirmed role ends only if its reply is at least that old.
             Event::Missed { .. } => {
                 let patience = self.patience;
                 self.end_confirmed(history, |confirmed| confirmed.time.elapsed() >= patience);
@@ -110,7 +121,7 @@ impl Commanded {
         let cursor = model.cursor();
         let roles = history.roles();
         let confirmed = roles.confirmed.as_ref();
-        // An event can also overtake the reply.
+        // An event can arrive before a command's reply, so check the pending command too.
         let pending = roles.pending.as_ref().map(|command| (command, false));
         let answered = confirmed.map(|it| (&it.command, it.answered < cursor.subscribed()));
         for (command, is_before_subscription) in answered.into_iter().chain(pending) {
@@ -137,7 +148,8 @@ impl Commanded {
     fn standing<'a>(&self, model: &Model, history: &'a History) -> Option<&'a Confirmed> {
         let confirmed = history.roles().confirmed.as_ref()?;
         let RoleCommand { view, sent } = &confirmed.command;
-        // Only a secondary loses its role by itself, so no event since its command may be missing.
+        // Only a secondary can lose its role without a command, by losing its primary. Its confirmed role therefore
+        // applies only if the watch has been subscribed since before the command, and has read no `NoPrimary` since.
         let has_primary = || {
             model.is_connected()
                 && (history.replaced()..*sent).contains(&model.cursor().subscribed())
@@ -153,7 +165,10 @@ impl Commanded {
     }
 }
 
-/// Whether `event` ends the role of `command`. `is_later` is whether it is known not to precede that.
+/// Returns whether `event` ends the role that `command` sets.
+///
+/// `has_command` is true if one of the client's commands can have caused the event. `is_later` is true if the event is
+/// known not to be older than `command`.
 fn ends(event: &HaEvent, command: &RoleCommand, has_command: bool, is_later: bool) -> bool {
     let role = match event {
         HaEvent::IsPrimary => Some(HaState::Primary),
@@ -165,16 +180,18 @@ fn ends(event: &HaEvent, command: &RoleCommand, has_command: bool, is_later: boo
         _ => return false,
     };
     if has_command {
-        // A join may report that it has left the previous role.
+        // During a join, the daemon may send `IsNone` as it leaves its previous role.
         let is_leaving = *event == HaEvent::IsNone && is_secondary(command.view.role);
         is_later && role != Some(command.view.role) && !is_leaving
     } else {
-        // These two always have a command, so they are late only if it is one of this client's.
+        // Only a command causes `IsPrimary` or `IsNone`, and these events can be older than `command` only if this
+        // client sent the command that caused them. No command of this client matches, so they count as later.
         is_later || matches!(event, HaEvent::IsPrimary | HaEvent::IsNone)
     }
 }
 
-/// Whether the events may be those of another controller, or of the daemon's previous run.
+/// Returns whether the subscription was opened before the client's previous HA socket ended. If so, its events may
+/// result from another controller's commands, or date from before a restart of the daemon.
 fn predates_ha_socket(cursor: Cursor, history: &History) -> bool {
     cursor.subscribed() < history.replaced()
 }
