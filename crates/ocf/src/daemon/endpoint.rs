@@ -20,7 +20,7 @@ use crate::process::Process;
 
 pub(super) const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 
-/// An endpoint as the run directory has it.
+/// An endpoint in the form in which it is saved in the run directory.
 #[derive(Deserialize, Serialize)]
 pub(super) enum Recorded {
     Tcp(String),
@@ -43,7 +43,7 @@ impl Recorded {
     }
 }
 
-/// Whether a connection has failed because nothing listens. A full queue means the opposite.
+/// Whether a connection has failed because nothing listens. A full listen queue means that something does listen.
 pub(super) fn is_absence(kind: ErrorKind) -> bool {
     matches!(kind, ConnectionRefused | NotFound | AddrNotAvailable | InvalidInput)
 }
@@ -52,7 +52,7 @@ pub(super) async fn is_absent(endpoint: &Endpoint) -> bool {
     connect(endpoint).await.is_err_and(|error| is_absence(error.kind()))
 }
 
-/// Whether a listener ends a connection unasked, as a proxy does without its daemon.
+/// Whether the listener closes a new connection on which nothing was sent, as a proxy does if its daemon is down.
 pub(super) async fn hangs_up(endpoint: &Endpoint) -> bool {
     let read = async {
         match endpoint {
@@ -67,7 +67,7 @@ pub(super) async fn hangs_up(endpoint: &Endpoint) -> bool {
     matches!(timeout(CONNECT_LIMIT, read).await, Ok(Err(error)) if is_end(error.kind()))
 }
 
-/// Applies the client's rule to the listener, and sends nothing. `None` if no connection is accepted.
+/// Checks the listener against `trust`, as the client would, but sends nothing. `None` if no connection is accepted.
 pub(super) async fn check(endpoint: &Endpoint, trust: &Trust) -> Option<Result<(), Refusal>> {
     let check = async {
         match endpoint {
@@ -99,9 +99,9 @@ fn user_of(endpoint: &Endpoint, connected: &io::Result<Option<UCred>>) -> Option
     }
 }
 
-/// The process behind an endpoint. `None` only if nothing listens there.
+/// The process that listens at an endpoint. `None` only if nothing listens there.
 ///
-/// At a guessed socket, a stranger counts as nothing if it is [ruled out](Guess::rule_out).
+/// At a [guessed socket](Guess), an untrusted listener is ignored if it [cannot be the daemon](Guess::rule_out).
 pub(super) async fn listener(
     endpoint: &Endpoint,
     guess: Option<&Guess>,
@@ -129,7 +129,7 @@ pub(super) async fn listener(
     peer.map(Some).ok_or_else(|| Error::Untraceable(endpoint.to_string()))
 }
 
-/// The first process that has bound this path, and whose user `guess` admits.
+/// The first process that has bound this path, and whose user is trusted.
 async fn admitted_holder(path: &Path, guess: &Guess) -> Result<Option<Process>, Error> {
     for holder in Process::all_listening_at_path(path)? {
         let holder = holder?;
@@ -141,7 +141,7 @@ async fn admitted_holder(path: &Path, guess: &Guess) -> Result<Option<Process>, 
     Ok(None)
 }
 
-/// Returns the peer's credentials, where the kernel tells them.
+/// Connects to the endpoint. Returns the peer's credentials if the endpoint is a Unix socket.
 async fn connect(endpoint: &Endpoint) -> io::Result<Option<UCred>> {
     let connect = async {
         match endpoint {

@@ -1,7 +1,7 @@
-//! NSO's default socket, where nothing says that the daemon uses it.
+//! The *guessed socket*: NSO's default Unix socket, which the agent tries although no setting says that NSO uses it.
 //!
-//! Any user can listen there, also while the daemon uses TCP. A listener that is not among the
-//! [`Users`] is a *stranger*. It is never signalled, and is passed over if it cannot be the daemon.
+//! Any user can listen there, even while the daemon uses TCP. A listener whose user is not among the trusted [`Users`]
+//! is a *stranger*. The agent never sends a stranger a signal, and ignores a stranger that cannot be the daemon.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use crate::log::Log;
 use crate::parameters::Parameters;
 use crate::process::Process;
 
-/// Ending a daemon may be what closes the node, and waits for the handshake.
+/// Short, because the agent waits for the handshake before it ends a daemon, and the node may stay open until then.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Tells the daemon from a stranger at the guessed socket.
@@ -28,8 +28,8 @@ pub(crate) struct Guess {
     ports: Vec<Endpoint>,
     builder: Builder,
     pub(super) users: Users,
-    /// The user as which the agent starts the daemon, if the vendor's command does that and nothing
-    /// casts doubt on it.
+    /// The user as which the agent starts the daemon. `None` with `mode=roles` or `start_command`, and if the settings
+    /// conflict over the user or the installation is damaged.
     starts_as: Option<String>,
     is_managed: bool,
     run_directory: PathBuf,
@@ -70,21 +70,20 @@ impl Guess {
         self.stranger_or(None).await
     }
 
-    /// The same after a connection, whose `refused` user counts if it has left since.
+    /// Like [`stranger`](Self::stranger), but if nothing listens now, checks `refused`: a user that the client refused.
     pub(super) async fn stranger_or(&self, refused: Option<u32>) -> Option<u32> {
         let user = endpoint::user(&self.socket).await.or(refused)?;
         (!self.users.admit(user).await).then_some(user)
     }
 
-    /// The uid of the listener, if it takes more than [`Users::known`] to trust it.
+    /// The uid of the listener, unless it is among the [`Users::known`] users. Looks up no user.
     pub(super) async fn unknown_listener(&self) -> Option<u32> {
         endpoint::user(&self.socket).await.filter(|user| !self.users.known().contains(user))
     }
 
-    /// Succeeds if this user, which was not admitted, cannot be the daemon, so that the socket counts
-    /// as absent.
+    /// Succeeds if the stranger with this uid cannot be the daemon, so that the socket counts as absent.
     ///
-    /// That is so if the daemon has a TCP port, and if the agent starts the daemon as another user.
+    /// A stranger cannot be the daemon if the daemon listens on TCP, or if the agent starts the daemon as another user.
     pub(crate) async fn rule_out(&self, uid: u32) -> Result<(), Error> {
         if File::create_new(self.run_directory.join(format!("stranger-{uid}"))).is_ok() {
             self.log.note(format_args!(
@@ -106,8 +105,8 @@ impl Guess {
         }
     }
 
-    /// Whether the daemon has a TCP port beside this user's socket. The finding has to outlast a daemon
-    /// that the agent ends or restarts.
+    /// Returns whether the daemon listens on TCP while this user listens at the guessed socket. If so, records the fact
+    /// in a file, because it is still needed after the agent has ended or restarted the daemon.
     pub(super) async fn record_if_beside_tcp(&self, uid: u32) -> bool {
         let is_beside_tcp = self.has_port().await;
         if is_beside_tcp {
@@ -120,7 +119,7 @@ impl Guess {
         self.run_directory.join(format!("stranger-{uid}-beside-tcp"))
     }
 
-    /// Any program can have NSO's port, as ConfD's replication does.
+    /// Whether the daemon itself listens on TCP. Another program can have NSO's port, as ConfD does for replication.
     async fn has_port(&self) -> bool {
         for port in &self.ports {
             if self.is_held_by_daemon(port) || self.completes_handshake(port).await {
@@ -130,7 +129,7 @@ impl Guess {
         false
     }
 
-    /// The daemon that the agent manages may hang.
+    /// Whether the recorded daemon process listens at `port`. Unlike a handshake, this check works if the daemon hangs.
     fn is_held_by_daemon(&self, port: &Endpoint) -> bool {
         let Endpoint::Tcp { host, port } = port else { return false };
         recorded_process(&self.run_directory).is_some_and(|daemon| {
@@ -138,7 +137,7 @@ impl Guess {
         })
     }
 
-    /// A subscription needs no token, and leaves the HA socket to whoever has it.
+    /// Tests the port with an event subscription, which needs no token and does not displace another HA client.
     async fn completes_handshake(&self, port: &Endpoint) -> bool {
         let subscribe = |builder: Builder| async { builder.events()?.once().subscribe().await };
         Box::pin(self.users.connect(self.builder.clone(), port, subscribe)).await.is_ok()

@@ -26,7 +26,7 @@ pub(crate) async fn is_free(daemon: &Daemon) -> bool {
             return false;
         }
     }
-    // The parameters may be wrong, so only a file that the daemon itself names can prove its port.
+    // The parameters may be wrong, so only the configuration file on the daemon's command line can prove its port.
     let port = |process| named_conf(process).and_then(|_| port_of(daemon, process));
     candidates.into_iter().all(|process| is_closed(daemon, process, port(process)).unwrap_or(false))
         && is_port_taken(daemon.parameters.rules.ha_port).is_ok_and(|is_taken| !is_taken)
@@ -42,8 +42,8 @@ pub(crate) async fn is_open(daemon: &Daemon) -> bool {
     })
 }
 
-/// The processes that may be the resource's daemon. Unless `listener` is a daemon of a trusted user,
-/// every process with the daemon's name may be.
+/// The processes that may be the resource's daemon. Unless `listener` is a daemon of a trusted user, these include
+/// every process with the daemon's name that is not known to belong to another installation.
 async fn candidates(daemon: &Daemon, listener: Option<Process>) -> Result<Vec<Process>, Error> {
     let Parameters { flavour, installation, .. } = &daemon.parameters;
     let mut found = Vec::from_iter(listener.filter(|listener| program::is_daemon(*listener)));
@@ -73,7 +73,7 @@ fn is_closed(daemon: &Daemon, process: Process, ha_port: Option<u16>) -> Result<
     Ok(ports.into_iter().all(|port| others.contains(&port) || is_listed(port)))
 }
 
-/// The HA port that `process` read at its start, if its file still tells.
+/// The HA port that `process` read at its start. `None` if its configuration file has changed since, or does not tell.
 fn port_of(daemon: &Daemon, process: Process) -> Option<u16> {
     let Parameters { flavour, installation, .. } = &daemon.parameters;
     if installation.has_changed_under(process).ok()? {

@@ -16,7 +16,7 @@ use crate::{command, lookup};
 
 const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
 
-/// Sets the variables only after root's privileges are gone: the daemon's user can edit their files.
+/// A script that sets the daemon's variables after root's privileges are dropped, as its user can edit their files.
 const EXEC: &str = r#"eval "$QUORATE_EXPORTS"; unset QUORATE_EXPORTS; exec "$@""#;
 
 /// Runs the vendor's command with `option` against the running daemon, or runs `custom` in its place.
@@ -73,7 +73,7 @@ pub(super) async fn hook(daemon: &Daemon, words: &Words) -> Command {
 /// Whether NSO says that its own HA controller is enabled. Only a started NSO can tell.
 pub(crate) async fn has_rule_based_ha(daemon: &Daemon, limit: Duration) -> bool {
     let cli = daemon.parameters.installation.program.with_file_name("ncs_cli");
-    // Each question is a session in NSO's audit log, so a "no" holds until the next start.
+    // Each query adds a session to NSO's audit log, so a "no" is cached until the next start.
     let denied = daemon.run_directory.join("no-rule-based-ha");
     if daemon.parameters.flavour != Flavour::Nso || !cli.exists() || denied.exists() {
         return false;
@@ -107,7 +107,7 @@ fn as_root(parameters: &Parameters, words: &[String], at: Option<&Endpoint>) -> 
     command
 }
 
-/// A command that runs as the vendor's start would run it.
+/// A command that runs with the daemon's user and environment, as the vendor's own startup would run it.
 async fn as_daemon(
     parameters: &Parameters,
     words: &[String],

@@ -19,7 +19,7 @@ const RECORD: &str = "left-running";
 struct Contact {
     listener: Process,
     endpoint: Recorded,
-    /// The listener's trusted user, if the resource's HA port still has a listener.
+    /// The listener's user, if that user is trusted and the resource's HA port still has a listener.
     user: Option<u32>,
     access_file: Option<String>,
 }

@@ -11,8 +11,8 @@ use crate::files;
 /// The file with the timeout of the action `start`.
 const START_LIMIT: &str = "start-limit";
 
-/// What was done to the daemon that runs now, for whoever looks after it next. Files in the run directory:
-/// a restart of the node forgets them, as the daemon does.
+/// Stores *marks*: flags that tell later actions and supervisors what was done to the running daemon. Each mark is
+/// a file in or beside the run directory, so a reboot clears the marks along with the daemon's own state.
 #[derive(Clone, Debug)]
 pub(crate) struct Marks(PathBuf);
 
@@ -20,52 +20,50 @@ pub(crate) struct Marks(PathBuf);
 pub(crate) enum Mark {
     /// The resource is started on this node.
     Active,
-    /// It was started or adopted with strict durability.
+    /// The agent started the resource, or adopted (took charge of) a running primary, with strict durability.
     Strict,
     /// The daemon has to be started, or its start has not finished.
     Starting,
     /// Start phase 2 was requested, so the northbound interfaces may be listening.
     Opening,
-    /// It is in start phase 2, from which only a restart leads back.
+    /// The daemon is in start phase 2, which it can leave only by a restart.
     Phase2,
-    /// The gate was opened.
+    /// The agent has opened the node to clients: see [`northbound::open`](super::northbound::open).
     Open,
-    /// It was sent `SIGSTOP` in place of a firewall rule.
+    /// The daemon was sent `SIGSTOP` in place of a firewall rule.
     Suspended,
-    /// It does not answer, and has to be killed.
+    /// The daemon does not answer, and has to be killed.
     Silent,
-    /// It was ordered to be secondary, and has not said how that ended.
+    /// The daemon was told to become a secondary, and has not reported the result.
     Ordered,
-    /// The node has been in sync since the resource was started on it, and its daemon has neither
-    /// ended nor ceased to be primary unexpectedly. Its database cannot have gone back. It holds
-    /// only for the process that the run directory records.
+    /// The node has been in sync since the resource was started on it, and its daemon has neither ended nor ceased to
+    /// be primary unexpectedly. So the database cannot have reverted to an older state. The mark applies only to the
+    /// process that the run directory records.
     Current,
-    /// An operator has stopped the supervisor, and the node has not been in sync since. It may have
-    /// missed ledgers, and may have followed for longer than its position says.
+    /// An operator has stopped the supervisor with `pause`, and the node has not been in sync since. The node may have
+    /// missed in-sync records (ledgers), and may have followed its primary for longer than its `position` file says.
     Paused,
     /// The pause has ended, and the daemon had the same connection to its primary as before.
     KeptUplink,
-    /// Opening the node has failed for some time. It outlasts the stop that may follow.
+    /// Opening the node has failed for some time. This mark outlasts the `stop` that may follow.
     CannotOpen,
     /// The last monitor found that the clone lacks `notify=true`.
     Unnotified,
-    /// The node was started or probed since its last demotion, so Pacemaker itself notices a change of
-    /// the parameters.
+    /// The node was started or probed since its last demotion, so Pacemaker itself notices changed parameters.
     Compared,
     /// The last monitor found that a parameter has changed which needs a restart.
     NeedsRestart,
 }
 
-/// A line for `status`.
+/// A message that is saved for the command `status`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Note {
-    /// The cause of the last failure, which `crm_resource --fail` cannot pass on. It outlasts a stop.
+    /// The cause of the last failure, which `crm_resource --fail` cannot pass on. This note outlasts a `stop`.
     Failure,
     /// What the last inspection found wrong with the settings.
     Warning,
 }
 
-/// The names of the files.
 const FILES: [(Mark, &str); 16] = [
     (Mark::Active, "active"),
     (Mark::Strict, "strict"),
@@ -94,9 +92,6 @@ impl Marks {
         self.path(mark).exists()
     }
 
-    /// # Errors
-    ///
-    /// If the file cannot be made.
     pub(crate) fn set(&self, mark: Mark) -> Result<(), Error> {
         let path = self.path(mark);
         File::create(&path).map(drop).map_err(Error::file(&path))
@@ -115,7 +110,7 @@ impl Marks {
         Ok(())
     }
 
-    /// Forgets what was done to a daemon that has ended.
+    /// Clears every mark except [`Mark::CannotOpen`], to forget what was done to the previous daemon.
     pub(crate) fn reset(&self) {
         let marks = FILES.iter().map(|(mark, _)| *mark);
         marks.filter(|mark| *mark != Mark::CannotOpen).for_each(|mark| self.clear(mark));
@@ -125,14 +120,14 @@ impl Marks {
         FILES.iter().map(|(mark, _)| *mark).filter(|mark| self.has(*mark)).collect()
     }
 
-    /// How long the daemon may take to start again, and for start phase 2: as long as the action `start`.
+    /// The time limit for a restart of the daemon, and for start phase 2. It is the timeout of the action `start`.
     pub(crate) fn start_limit(&self) -> Duration {
         let noted = fs::read_to_string(self.0.join(START_LIMIT)).ok();
         let noted = noted.and_then(|milliseconds| milliseconds.parse().ok());
         noted.map_or(Duration::from_secs(120), Duration::from_millis)
     }
 
-    /// Notes the timeout of the action `start`, which other actions and the supervisor are not told.
+    /// Saves the timeout of the action `start`, which Pacemaker does not pass to other actions or the supervisor.
     pub(crate) fn set_start_limit(&self, limit: Duration) {
         let _stays = fs::write(self.0.join(START_LIMIT), limit.as_millis().to_string());
     }
@@ -143,7 +138,7 @@ impl Marks {
         if mark == Mark::CannotOpen { self.beside(name) } else { self.0.join(name) }
     }
 
-    /// Replaces or removes a note. A failure gets the time.
+    /// Replaces a note, or removes it if `text` is `None`. A failure is prefixed with the current time.
     pub(crate) fn note(&self, note: Note, text: Option<&str>) {
         let _lost = match (note, text) {
             (Note::Failure, Some(text)) => fs::write(
@@ -166,7 +161,8 @@ impl Marks {
         }
     }
 
-    /// A file that `stop` does not remove with the directory. No resource's name has a colon.
+    /// The path of a file beside the run directory, where `stop` does not remove it. The path cannot clash with another
+    /// resource's directory, because no resource's name contains a colon.
     pub(crate) fn beside(&self, name: &str) -> PathBuf {
         format!("{}:{name}", self.0.display()).into()
     }

@@ -1,7 +1,7 @@
 //! The ConfD or NSO daemon: where it listens, and which state it is in.
 //!
-//! [`phases`] starts the daemon, [`processes`] finds and ends it, and [`northbound`] opens and closes it for
-//! clients. [`Orders`] changes the daemon's role.
+//! [`phases`] starts the daemon, [`processes`] finds and ends it, and [`northbound`] opens and closes it for clients.
+//! [`Orders`] sends it *orders*: requests of the HA API, such as a change of role.
 
 mod endpoint;
 mod guess;
@@ -49,7 +49,7 @@ use crate::{conditions, files};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// For a northbound hook, or a question to the daemon by one of its commands.
+/// The timeout of a northbound hook, and of a status query with the vendor's command.
 const HOOK_LIMIT: Duration = Duration::from_secs(10);
 
 /// The daemon of one resource on this node.
@@ -93,7 +93,7 @@ impl Daemon {
         Self { parameters, orders, marks, unlisted, resource, run_directory, tag, log: log.clone() }
     }
 
-    /// For an action, whose lookups of users have to end before `deadline`.
+    /// Makes lookups of users end before `deadline`, as a Pacemaker action requires.
     pub(crate) fn with_deadline(mut self, deadline: Instant) -> Self {
         self.orders.users.lookups = Lookups::of_action(deadline);
         self.renew_guess();
@@ -105,13 +105,13 @@ impl Daemon {
         self.orders.guess = Guess::new(&self.parameters, &self.run_directory, users, &self.log);
     }
 
-    /// Looks the daemon's users up in the background. Nothing waits for that.
+    /// Looks up the daemon's users in a background task that nothing waits for.
     pub(crate) fn prefetch_users(&self) {
         tokio::spawn(self.orders.users.clone().prefetch());
     }
 
-    /// Keeps what is needed to reach and to guard the daemon until the resource is stopped, in case
-    /// its configuration is edited or damaged meanwhile.
+    /// Saves the daemon's endpoints, HA port and access file until the resource is stopped. The agent needs them to
+    /// reach and guard the daemon even if its configuration is edited or damaged meanwhile.
     pub(crate) fn remember_settings(&self) -> Result<(), Error> {
         let Parameters { installation, rules, .. } = &self.parameters;
         self.remember(
@@ -122,7 +122,7 @@ impl Daemon {
         self.remember("access-file", &installation.access_file.as_deref().and_then(Path::to_str))
     }
 
-    /// The daemon's status, or the state in which it gives none.
+    /// Returns the daemon's HA status or, as the error, the state that explains why there is no status.
     pub(crate) async fn status(&self) -> Result<Status, DaemonState> {
         let state = match self.orders.status().await {
             Ok(status) => return Ok(status),
@@ -138,8 +138,8 @@ impl Daemon {
         })
     }
 
-    /// Looks up the users that are needed to trust the listener. Within a [`poll`](Self::poll), a slow
-    /// directory service would be taken for a silent daemon.
+    /// Looks up the users that are needed to trust the process that listens at the IPC endpoint. If the lookup ran
+    /// within a [`poll`](Self::poll), a slow directory service would look like a daemon that does not answer.
     pub(crate) async fn identify_listener(&self) {
         let users = &self.orders.users;
         if !users.needs_lookup() {
@@ -195,7 +195,7 @@ pub(crate) fn is_starting(error: &Error) -> bool {
     error.status() == Some(ErrorCode::BadState) || is_unavailable(error)
 }
 
-/// Whether the daemon takes no connection. A stranger that is ruled out counts as its absence.
+/// Whether the daemon accepts no connection. An untrusted listener that cannot be the daemon counts as no listener.
 fn is_unavailable(error: &Error) -> bool {
     let Error::Daemon(error) = error else { return false };
     matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Untrusted)

@@ -18,7 +18,7 @@ pub(crate) async fn open(daemon: &Daemon, writable: bool) -> Result<(), Error> {
     }
     set_rules(daemon, false, daemon.parameters.rules.strict).await?;
     if daemon.marks.has(Mark::Open) {
-        // If all ports are known by then, the next closing applies the rules only once.
+        // Search now, so that the next `close` knows all ports and has to apply the rules only once.
         update_client_ports(daemon).await;
     }
     Ok(())
@@ -34,7 +34,7 @@ pub(crate) async fn close(daemon: &Daemon) -> Result<(), Error> {
     rules.and(hook)?;
     let has_firewall = daemon.parameters.ports.is_some() || daemon.parameters.north_down.is_some();
     match read_only {
-        // Closing is repeated, and a slow daemon behind a firewall is no reason to kill it.
+        // The supervisor repeats `close`, and a daemon that is slow but behind a firewall need not be killed.
         Err(error) if has_firewall && error.is_timeout() => Ok(()),
         Err(error) if is_starting(&error) => Ok(()),
         result => result,
@@ -59,8 +59,8 @@ async fn close_ports(daemon: &Daemon) -> Result<(), Error> {
 /// Searches for unlisted ports, and returns whether the [`client_ports`] have changed.
 async fn update_client_ports(daemon: &Daemon) -> bool {
     let (parameters, unlisted) = (daemon.parameters.clone(), daemon.unlisted.clone());
-    // The search fails if the daemon ends meanwhile. An error would get the next daemon killed, so
-    // the next closing searches again instead.
+    // The search fails if the daemon ends meanwhile. Returning that error would get the next daemon killed, so the
+    // error is ignored, and the next `close` searches again.
     let updated = blocking(move || unlisted.update(&parameters)).await;
     let Ok(Some(ports)) = updated else { return false };
     daemon.log.note(format_args!("client ports that northbound_ports lacks: [{ports}]"));

@@ -1,4 +1,4 @@
-//! Orders to the daemon.
+//! Sends *orders* to the daemon: requests of the HA API, such as a change of role or a status query.
 
 use std::io;
 use std::mem::replace;
@@ -25,13 +25,13 @@ use crate::parameters::Parameters;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// A change of role may wait for a transaction. The timeout of the action ends it earlier.
+/// The timeout of `be_primary`, which may wait for a transaction. The action's own timeout can end the wait earlier.
 const ROLE_LIMIT: Duration = Duration::from_secs(600);
 
 const BACKOFF: Duration = Duration::from_millis(50);
 
-/// In the run directory: a copy of the token that the daemon has, for when `token_file` cannot be
-/// read, and the endpoint and protocol version at which it last answered.
+/// Files in the run directory. They hold a copy of the daemon's token, for when `token_file` cannot be read, and the
+/// endpoint and protocol version with which the daemon last answered.
 const TOKEN: &str = "token";
 const ENDPOINT: &str = "endpoint";
 const PROTOCOL: &str = "protocol";
@@ -55,15 +55,15 @@ pub(super) fn builder(parameters: &Parameters) -> Builder {
     installation.access_file.iter().fold(builder, Builder::access_file)
 }
 
-/// Each order has a connection of its own: a daemon has one HA socket, and an operator may need it.
+/// Opens a new connection for each order, because a daemon accepts only one HA connection, and an operator may need it.
 #[derive(Clone, Debug)]
 pub(crate) struct Orders {
     parameters: Parameters,
     run_directory: PathBuf,
     pub(crate) users: Users,
     pub(crate) guess: Option<Guess>,
-    /// The connection of an order to follow, until its result. A new connection makes the daemon
-    /// close it, perhaps before reading the order.
+    /// The connection on which `be_secondary` was sent, kept open until the result is known. A new connection would
+    /// make the daemon close this connection, perhaps before the daemon has read the order.
     held: Arc<Mutex<Option<Client>>>,
 }
 
@@ -78,7 +78,7 @@ impl Orders {
         Self { parameters: parameters.clone(), run_directory, users, guess, held: Arc::default() }
     }
 
-    /// Where the daemon may listen, beginning with where it last answered.
+    /// The endpoints at which the daemon may listen, beginning with the endpoint at which it last answered.
     pub(crate) fn candidates(&self) -> Vec<Endpoint> {
         let last = files::read_json::<Recorded>(&self.run_directory.join(ENDPOINT));
         let last = last.and_then(|last| last.parse(self.parameters.flavour.port()));
@@ -87,13 +87,13 @@ impl Orders {
         candidates
     }
 
-    /// The guess, if it is this endpoint.
+    /// Returns the [`Guess`] if `endpoint` is the guessed socket.
     pub(super) fn guess_at(&self, endpoint: &Endpoint) -> Option<&Guess> {
         self.guess.as_ref().filter(|guess| guess.socket == *endpoint)
     }
 
-    /// The first candidate at which something may listen, or else the last. It is never a guessed
-    /// socket that a stranger has.
+    /// The first candidate at which something may listen, or else the last candidate. Skips a
+    /// [guessed socket](Guess) whose listener is not trusted.
     pub(super) async fn endpoint(&self) -> Option<Endpoint> {
         let mut candidates = self.candidates().into_iter().peekable();
         let mut last = None;
@@ -118,8 +118,8 @@ impl Orders {
         builder.bad_version(BadVersion::Fail)
     }
 
-    /// Connects to the first candidate that has a listener, and remembers what has worked: the
-    /// daemon logs an error for each protocol version that it refuses.
+    /// Connects to the first candidate that has a listener. Saves the endpoint and protocol version that have worked,
+    /// because the daemon logs an error for each protocol version that it refuses.
     async fn reach<T, F>(&self, connect: impl Fn(Builder) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, confd_ha::Error>>,
@@ -146,7 +146,7 @@ impl Orders {
             };
             let cause = error.get_ref().and_then(|it| it.downcast_ref()).map(io::Error::kind);
             let wanted = error.daemon().filter(|_| error.kind() == ErrorKind::BadVersion);
-            // A daemon that is ending shows no user either.
+            // The listener's user is also unknown while a daemon is exiting, so try once more.
             if error.is_listener_unknown() && !replace(&mut has_looked_again, true) {
                 sleep(BACKOFF).await;
                 continue;
@@ -187,7 +187,7 @@ impl Orders {
         if !is_refused && cause.is_some_and(endpoint::is_absence) {
             return Ok(true);
         }
-        // The client may have refused only the path, or have met a full queue.
+        // The client may have refused the owner of the socket's path rather than the listener, or met a full queue.
         if let Some(guess) = self.guess_at(endpoint).filter(|_| is_refused || cause.is_some())
             && let Some(uid) = guess.stranger_or(refused).await
         {
@@ -203,7 +203,7 @@ impl Orders {
         }))
     }
 
-    /// Opens the HA socket, which replaces the daemon's token.
+    /// Opens an HA connection. Doing so replaces the daemon's token with the agent's.
     async fn connect(&self) -> Result<Client, Error> {
         let token = self.token()?;
         let client = self.reach(|builder| builder.token(&token).connect()).await?;
@@ -231,8 +231,8 @@ impl Orders {
         Ok(status)
     }
 
-    /// Fails in start phase 0. Only an order shows that, and this one would end a copy of the
-    /// database, so it is for a daemon that has just started.
+    /// Fails if the daemon is in start phase 0. Only an order reveals that phase, so this sends `be_none` to a daemon
+    /// without a role. That would abort a copy of the database, so call this only for a daemon that has just started.
     pub(super) async fn started(&self) -> Result<(), Error> {
         self.order(async |client| match client.status().await?.state {
             HaState::None => client.be_none().await,
@@ -245,14 +245,15 @@ impl Orders {
         self.order(async |client| client.with_timeout(ROLE_LIMIT).be_primary(me).await).await
     }
 
-    /// Never retried, since a second order restarts the copy. Its result is an event.
+    /// Tells the daemon to follow `primary`. The result arrives as an event. The order is never retried, because a
+    /// second order would restart the copy of the database.
     pub(crate) async fn be_secondary(&self, me: &str, primary: Node) -> Result<(), Error> {
         let client = self.connect().await.map_err(|error| Error::NotSent(error.into()))?;
         *self.held() = Some(client.clone());
         Ok(client.be_secondary(me, primary, Wait::No).await.inspect_err(|_| self.release())?)
     }
 
-    /// Closes the connection of an order to follow.
+    /// Closes the connection that [`be_secondary`](Self::be_secondary) has kept open.
     pub(crate) fn release(&self) {
         self.held().take();
     }
@@ -280,7 +281,7 @@ impl Orders {
         .await
     }
 
-    /// Gives an idempotent order, and repeats it if another controller took the socket meanwhile.
+    /// Sends an idempotent order, and repeats it once if another HA client has displaced the connection meanwhile.
     async fn order<T>(
         &self,
         order: impl AsyncFn(&Client) -> Result<T, confd_ha::Error>,
@@ -306,7 +307,7 @@ impl Orders {
 
 #[cfg(test)]
 impl Orders {
-    /// With these parameters, and a token in the run directory.
+    /// Creates an instance with these parameters, and writes a token to the run directory.
     pub(crate) fn of_test(set: &[(&str, &str)], run_directory: &Path) -> Self {
         files::replace(&run_directory.join("token"), b"a secret", 0o600).unwrap();
         Self::without_token(set, run_directory)
@@ -335,7 +336,7 @@ mod tests {
         let file = directory.path().join("secret");
         let address = fake.tcp_addr().unwrap().to_string();
         let set = [("addr", &*address), ("token_file", file.to_str().unwrap())];
-        // Each action and each supervisor has its own.
+        // Each action and each supervisor has its own `Orders`.
         let orders = || Orders::without_token(&set, directory.path());
         let why = orders().status().await.unwrap_err().to_string();
         assert!(why.contains("secret"), "{why}");

@@ -12,8 +12,7 @@ use crate::command;
 use crate::error::Error;
 use crate::parameters::{Parameters, Words};
 
-/// Starts the daemon up to phase 1, and kills the daemon if a step fails. With `mode=roles`, this only
-/// waits for phase 1.
+/// Starts the daemon up to phase 1, and kills the daemon if a step fails. With `mode=roles`, only waits for phase 1.
 pub(crate) async fn launch(daemon: &Daemon) -> Result<(), Error> {
     if !daemon.parameters.rules.managed {
         await_phase1(daemon, daemon.marks.start_limit()).await?;
@@ -36,7 +35,7 @@ async fn run_phases(daemon: &Daemon) -> Result<(), Error> {
     let limit = daemon.marks.start_limit();
     launcher::set_limits(installation);
     daemon.remember_settings()?;
-    // If there are two endpoints, the daemon has to choose. Naming one would override its choice.
+    // If there are two endpoints, the daemon has to choose. Passing it an endpoint would override its choice.
     let endpoint = installation.endpoints.first().filter(|_| installation.endpoints.len() == 1);
     let options = installation.start_options(*flavour);
     let mut command = launcher::build(daemon, start.as_ref(), &options, endpoint).await?;
@@ -44,7 +43,7 @@ async fn run_phases(daemon: &Daemon) -> Result<(), Error> {
     launcher::run(daemon, command, start.as_ref(), limit).await?;
     start_hook(daemon, daemon.parameters.after_phase0.as_ref(), limit).await?;
     if let Err(error) = launcher::control(daemon, phase1.as_ref(), "--start-phase1", limit).await {
-        // Commands are never pointed at an untrusted listener. If there is one, report that cause.
+        // Commands are never pointed at an untrusted listener. If such a listener may be the cause, report it instead.
         processes::rule_out_stranger(daemon).await?;
         return Err(error);
     }
@@ -55,7 +54,7 @@ async fn run_phases(daemon: &Daemon) -> Result<(), Error> {
     start_hook(daemon, daemon.parameters.after_phase1.as_ref(), limit).await
 }
 
-/// Waits until the daemon takes orders.
+/// Waits until the daemon accepts HA requests, which it does from phase 1 on.
 pub(crate) async fn await_phase1(daemon: &Daemon, limit: Duration) -> Result<(), Error> {
     let deadline = Instant::now() + limit;
     loop {

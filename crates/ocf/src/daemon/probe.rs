@@ -1,6 +1,6 @@
-//! Finds replication connections that are stalled, for daemons that run without ticks.
+//! Finds stalled replication connections, for daemons that run without ticks (the HA keep-alive messages).
 //!
-//! The kernel's retransmission counters show this without any traffic to the HA port.
+//! The kernel's retransmission counters show a stall without any traffic to the HA port.
 
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use quorate_support::tcp;
 
 use crate::error::Error;
 
-/// About three seconds with Linux's initial timeout and backoff.
+/// A connection counts as stalled after this many retransmissions: about 3 s with Linux's initial timeout and backoff.
 const RETRANSMISSIONS: u8 = 4;
 
 /// The peers that do not acknowledge what was sent to or from `port`. Blocks.

@@ -1,6 +1,6 @@
 //! Finds, suspends and ends the processes of the daemon and of its applications.
 //!
-//! The *listener* is the process behind the IPC endpoint. A *tag* is an environment variable whose value
+//! The *listener* is the process that listens at the IPC endpoint. A *tag* is an environment variable whose value
 //! names the resource, and which a process inherits from a command that the agent has run.
 
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(crate) async fn find(daemon: &Daemon) -> Result<Option<Process>, Error> {
     found
 }
 
-/// The process that the agent has started, adopted or checked, if that process still runs.
+/// The recorded daemon process, if it still runs. The agent records a daemon that it starts, takes over or checks.
 pub(crate) async fn launched(daemon: &Daemon) -> Result<Option<Process>, Error> {
     match recorded_process(&daemon.run_directory) {
         Some(process) if process.is_running()? => Ok(Some(process)),
@@ -45,7 +45,7 @@ pub(crate) async fn launched(daemon: &Daemon) -> Result<Option<Process>, Error> 
     }
 }
 
-/// The process behind the IPC endpoint. `None` only if no candidate has a listener.
+/// The process that listens at the IPC endpoint. `None` only if none of the possible endpoints has a listener.
 pub(super) async fn listener(daemon: &Daemon) -> Result<Option<Process>, Error> {
     // A process that is exiting loses its entries in /proc before its sockets.
     let deadline = Instant::now() + CONNECT_LIMIT;
@@ -77,7 +77,7 @@ pub(crate) async fn stop(daemon: &Daemon, patience: Duration) -> Result<(), Erro
     record_listener_beside_tcp(daemon).await;
     let process = find(daemon).await;
     if !matches!(process, Ok(None)) {
-        // Only the end of the process counts, not what the command says.
+        // The command's result is ignored: all that matters is whether the process ends.
         let _said =
             launcher::control(daemon, daemon.parameters.stop.as_ref(), "--stop", patience).await;
     }
@@ -87,7 +87,7 @@ pub(crate) async fn stop(daemon: &Daemon, patience: Duration) -> Result<(), Erro
     kill(daemon).await
 }
 
-/// Succeeds only once the process has ended and its endpoint refuses connections.
+/// Kills the daemon. Succeeds only once its process has ended and its endpoint refuses connections.
 pub(crate) async fn kill(daemon: &Daemon) -> Result<(), Error> {
     record_listener_beside_tcp(daemon).await;
     while let Some(process) = find(daemon).await? {
@@ -96,7 +96,8 @@ pub(crate) async fn kill(daemon: &Daemon) -> Result<(), Error> {
     Ok(())
 }
 
-/// Records whether the listener at the guessed socket runs beside a daemon on TCP, and so is a stranger.
+/// Records whether the daemon listens on TCP, which shows that the listener at the [guessed socket](super::guess)
+/// is another program.
 ///
 /// The TCP port vanishes with the daemon, so call this before ending the daemon. No user is looked up,
 /// because the node may stay open until the daemon has ended.

@@ -9,21 +9,21 @@ use crate::ledger::Names;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) enum DaemonState {
-    /// It has not been polled yet.
+    /// The daemon has not been polled yet.
     #[default]
     Unknown,
     Gone,
-    /// It does not accept connections yet, or not any more.
+    /// The daemon does not accept connections yet, or not any more.
     Starting,
     /// The poll timed out.
     Silent,
     Refusing(String),
-    /// The listener is not asked, and may be the daemon.
+    /// The listener at the IPC endpoint is not trusted, so it is not asked for its role. It may be the daemon.
     Unidentified(Stranger),
     NoRole,
-    /// With the secondaries that are connected.
+    /// The daemon is primary, and these secondaries are connected.
     Primary(Names),
-    /// With its primary.
+    /// The daemon is a secondary of this primary.
     Secondary(String),
 }
 

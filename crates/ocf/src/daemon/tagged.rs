@@ -1,4 +1,4 @@
-//! Finds the processes that have inherited an environment variable, whatever state the others are in.
+//! Finds the processes that have inherited a *tag*, an environment variable, even if other processes are stuck.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -28,10 +28,10 @@ const GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// How long to wait for a process that may have the variable.
 const READ_LIMIT: Duration = Duration::from_secs(10);
 
-/// A process can leave a child and end after it was listed, and a daemon does that twice.
+/// How often the processes are listed. A process can fork and exit after it was listed, and a daemon does that twice.
 const LISTINGS: usize = 3;
 
-/// Returns the processes with this variable. None of them is older than the files in `run_directory`.
+/// Returns the processes with this variable. Assumes that no such process is older than the files in `run_directory`.
 ///
 /// # Errors
 ///
@@ -70,8 +70,8 @@ fn classify(
     is_tagged.extend(read_tags(&unknown, GRACE_PERIOD));
     unknown.retain(|pid| !is_tagged.contains_key(pid));
 
-    // A process descends from the leader of its session. Ours share a session with Pacemaker's
-    // executor, or have a leader that is tagged too.
+    // A process descends from the leader of its session. A process that the agent has started either shares a session
+    // with Pacemaker's executor, or has a session leader that is tagged too.
     let own_session = session(getpid().as_raw_pid());
     let is_foreign = |leader| {
         own_session.is_some_and(|own| own != leader) && is_tagged.get(&leader) == Some(&false)
@@ -95,8 +95,8 @@ fn classify(
 
 /// Returns what `read` says about each process. Gives up on the rest after `limit` without an answer.
 ///
-/// A read from /proc blocks while the process holds a lock, so it runs on a thread that can be left
-/// behind. Another thread takes over the queue whenever answers stop coming.
+/// A read from /proc blocks while the process holds a lock, so the read runs on a thread that can be abandoned.
+/// Another thread takes over the queue whenever answers stop coming.
 fn read_each<T: Send + 'static>(
     pids: &[i32],
     limit: Duration,
@@ -129,7 +129,7 @@ struct Tag {
 }
 
 impl Tag {
-    /// Returns `false` also if the process has ended or may not be read, and `None` if it cannot tell.
+    /// Whether the process has the tag. `false` if the process has ended or may not be read, and `None` on a timeout.
     ///
     /// While a process is in `execve`, /proc shows only a part of its environment, or none.
     fn is_on(&self, pid: i32) -> Option<bool> {
@@ -158,8 +158,8 @@ impl Tag {
         None
     }
 
-    /// The kernel copies the arguments and the environment to the top of the new stack before it loads
-    /// the program. Nothing tells the two apart yet.
+    /// Looks for the tag on the stack of a process in `execve`. The kernel copies the arguments and the environment
+    /// there before it loads the program. They cannot be told apart yet, so a matching argument counts too.
     fn is_on_stack(&self, process: &process::Process, stat: &Stat) -> Option<bool> {
         let start = stat.arg_start?;
         // A read beyond the stack would wait for a lock that a stuck process can hold.
@@ -172,13 +172,13 @@ impl Tag {
     }
 }
 
-/// Reads `status`, which never waits for the process.
+/// The session ID of a process. Read from `/proc/PID/status`, because that read never waits for the process.
 fn session(pid: i32) -> Option<i32> {
     process::Process::new(pid).ok()?.status().ok()?.nssid?.first().copied()
 }
 
-/// When the oldest file in the directory was written, in the unit of a process's start time. If there is
-/// none, that is now.
+/// When the oldest file in the directory was written, in clock ticks since boot, like a process's start time.
+/// Returns the current time if the directory is empty.
 fn first_tick(directory: &Path) -> Option<u64> {
     let uptime = Uptime::current().ok()?.uptime_duration();
     let files = fs::read_dir(directory).ok()?.flatten();

@@ -63,15 +63,15 @@ async fn what_a_hook_leaves_may_write_and_is_ended() {
     assert_eq!(processes::with_tag(&daemon, APPLICATION_TAG).await.unwrap(), []);
 }
 
-/// Keeps tests that search all processes apart from those that make one unreadable.
+/// Keeps tests that search all processes from running alongside tests that make a process unreadable.
 pub(super) fn lock_processes() -> File {
     let file = File::open(std::env::current_exe().unwrap()).unwrap();
     flock(&file, FlockOperation::LockExclusive).unwrap();
     file
 }
 
-/// Runs a test of this module again in a PID namespace, which its stalled processes do not outlive.
-/// Returns `true` in there.
+/// Runs a test of this module again in a PID namespace, so that the test's stalled processes end with the test.
+/// Returns `true` inside that namespace.
 fn is_isolated(test: &str) -> bool {
     if std::process::id() == 1 {
         return true;

@@ -1,7 +1,7 @@
-//! The ports on which the daemon takes clients, although `northbound_ports` does not list them.
+//! The *unlisted ports*: ports on which the daemon accepts clients, although `northbound_ports` does not list them.
 //!
-//! They are remembered while the daemon listens on none, and across a reboot, so that they are closed
-//! before it does again.
+//! The agent remembers these ports while the daemon is not listening, and across a reboot, so that it can block them
+//! before the daemon listens again.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,6 @@ use crate::process::Process;
 use crate::store::Store;
 use crate::{files, program};
 
-/// The unlisted ports of one resource.
 #[derive(Clone, Debug)]
 pub(crate) struct Unlisted {
     run_directory: PathBuf,
@@ -26,7 +25,7 @@ impl Unlisted {
         Self { run_directory: run_directory.to_owned(), store }
     }
 
-    /// The ports that the last [`update`](Self::update) has left.
+    /// The ports that the last [`update`](Self::update) has saved.
     pub(crate) fn remembered(&self) -> Ports {
         files::read_json(&self.path()).unwrap_or_else(|| self.store.unlisted_ports())
     }
@@ -44,9 +43,9 @@ impl Unlisted {
         Ok(has_changed.then_some(found))
     }
 
-    /// Returns `None` if nothing tells.
+    /// Returns the unlisted ports, or `None` if they cannot be determined now.
     ///
-    /// Read-only mode closes every port, so one that is left open for reads stays open.
+    /// Read-only mode stops writes on every port. With that mode, an unlisted port is left open for reads.
     fn find(&self, parameters: &Parameters, known: &Ports) -> Result<Option<Ports>, Error> {
         let Some(listed) = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only) else {
             return Ok(Some(Ports::default()));
@@ -68,14 +67,14 @@ impl Unlisted {
             return Ok(None);
         }
         let mut found = Ports::from_iter(listeners);
-        // A daemon that starts opens its ports one by one.
+        // A starting daemon opens its ports one by one, so keep the known ports until the start timeout has passed.
         if daemon.age()? < Marks::new(&self.run_directory).start_limit() {
             found = found.union(&known.clone().without(&found));
         }
         Ok(Some(found.without(listed)))
     }
 
-    /// With `mode=roles`, the daemon may be restarted while the resource is stopped.
+    /// The file outlasts a `stop`, because with `mode=roles` the daemon may restart while the resource is stopped.
     fn path(&self) -> PathBuf {
         Marks::new(&self.run_directory).beside("unlisted-ports")
     }
@@ -87,7 +86,7 @@ fn internal_ports(parameters: &Parameters, daemon: Option<Process>) -> Option<Ve
     if installation.error.is_some() {
         return None;
     }
-    // The daemon's unit may set variables that the agent does not find. One that has ended has none.
+    // The daemon's unit may set variables that the agent does not find, so read the process's own, unless it has ended.
     let daemon = daemon.filter(|daemon| !daemon.words().is_empty());
     let (settings, variables) = match daemon {
         Some(daemon) => (installation.configuration_of(daemon).ok()?, daemon.variables().collect()),
@@ -131,7 +130,7 @@ mod tests {
         Parameters::of_test(Flavour::Nso, &[set, &[("conf", conf.to_str().unwrap())]].concat())
     }
 
-    /// This process counts as a daemon while the file is open.
+    /// Records this process as the daemon. It counts as a daemon while the returned file is open.
     #[must_use]
     fn record_this_process(run_directory: &Path) -> File {
         let daemon = Process::with_id(std::process::id().try_into().unwrap()).unwrap();
@@ -139,7 +138,7 @@ mod tests {
         File::create(run_directory.with_file_name("A.cdb")).unwrap()
     }
 
-    /// Its run directory is `run`.
+    /// The unlisted ports of a resource whose run directory is `directory/run`.
     fn resource(directory: &Path) -> Unlisted {
         Unlisted::new(&directory.join("run"), Store::at(directory.join("state")))
     }
@@ -150,8 +149,8 @@ mod tests {
         (listener, port)
     }
 
-    /// Which of two ports of this process a daemon with these settings and parameters gets closed.
-    /// `PORT` in either stands for the first one. A third port is listed.
+    /// Listens at two ports, and returns whether each is blocked for a daemon with these settings and this parameter.
+    /// `PORT` in either argument stands for the first port. A third port is listed in `northbound_ports`.
     fn closed(settings: &str, parameter: (&str, &str)) -> [bool; 2] {
         let [first, second, listed] = [(); 3].map(|()| listen());
         let expand = |text: &str| text.replace("PORT", &first.1.to_string());

@@ -1,6 +1,6 @@
-//! Tells whether a secondary has kept its connection to the primary through a pause.
+//! Tells whether a secondary has kept its *uplink*, the connection to its primary, while the supervisor was paused.
 //!
-//! A daemon's status does not show that, nor whether the copy of a new connection has finished.
+//! The daemon's status shows neither a reconnection, nor whether the database copy that follows has finished.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::files;
 /// The file with the sockets that the daemon had when the pause began.
 const FILE: &str = "uplink";
 
-/// Call this when a pause begins, but not when it is repeated.
+/// Records the daemon's uplink. Call this when a pause begins, but not when `pause` is repeated during a pause.
 pub(crate) fn record(run_directory: &Path) {
     // Sockets that are not recorded count as new.
     let _not_kept = files::write_json(&run_directory.join(FILE), &sockets(run_directory));

@@ -1,7 +1,7 @@
-//! The users that may listen at the daemon's endpoint. The client decides with them who gets the token.
+//! The users that may listen at the daemon's endpoint. The client sends the token only to these users.
 //!
-//! Nothing waits for the lookup of a name unless a user that is not yet trusted listens, so that a
-//! stalled directory service does not hold up a healthy node.
+//! The agent waits for the lookup of a name only if the listener's user is not yet trusted, so that a stalled
+//! directory service does not hold up a healthy node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,14 +18,14 @@ use crate::store::Store;
 
 const ROOT: u32 = 0;
 
-/// The file of the users that have been admitted.
+/// The file of the *admitted* users: those that were seen listening, and were found to be the daemon's users.
 const USERS: &str = "users";
 
-/// Tells root and the daemon's users from the others.
+/// Tells root and the daemon's users from all other users.
 #[derive(Clone, Debug)]
 pub(crate) struct Users {
     flavour: Flavour,
-    /// Those that the installation showed when this process began: names or uids.
+    /// The names or uids of the daemon's users, as read from the installation when this process started.
     shown: Vec<String>,
     /// `ipc_users` is `any`.
     trusts_any: bool,
@@ -38,9 +38,9 @@ pub(crate) struct Users {
 /// What this process has learnt.
 #[derive(Debug, Default)]
 struct Found {
-    /// The last answer for each name.
+    /// The result of the last successful lookup of each name.
     uids: BTreeMap<String, u32>,
-    /// The run directory may be too full to remember them.
+    /// The admitted users. Also kept in memory, because the run directory may be too full to save them.
     admitted: BTreeSet<u32>,
 }
 
@@ -57,7 +57,7 @@ impl Users {
         }
     }
 
-    /// Connects to `endpoint`, and again whenever the client has refused users that are admitted.
+    /// Connects to `endpoint`. If the client refuses a user that can be [admitted](Self::admit), connects again.
     pub(super) async fn connect<T, F>(
         &self,
         builder: Builder,
@@ -77,7 +77,7 @@ impl Users {
         }
     }
 
-    /// A Unix socket always shows its user, so the check is never off there.
+    /// Whom the client trusts at `endpoint`. A Unix socket always shows its user, so `ipc_users=any` is for TCP only.
     pub(super) fn trust_at(&self, endpoint: &Endpoint) -> Trust {
         let mut trust = Trust::default();
         trust.uids.extend(self.known());
@@ -92,8 +92,8 @@ impl Users {
         known
     }
 
-    /// Whether this user may be the listener. If so, it is among the [`known`](Self::known) ones until
-    /// the resource is stopped, in case the files that show it are changed or removed.
+    /// Returns whether this user may be the listener. If so, the user stays [`known`](Self::known) until the resource
+    /// is stopped, in case the files that name the user are changed or removed.
     pub(crate) async fn admit(&self, uid: u32) -> bool {
         if self.known().contains(&uid) {
             return true;
@@ -107,13 +107,13 @@ impl Users {
         is_shown
     }
 
-    /// Whether the installation showed this user, or shows it by now. On a new node, only the database
-    /// that the daemon creates may show it.
+    /// Whether the installation named this user when this process started, or names the user now. On a new node, the
+    /// only evidence may be the owner of the database that the daemon creates.
     async fn is_shown(&self, uid: u32) -> bool {
         if self.shown.iter().any(|user| self.known_uid(user) == Some(uid)) {
             return true;
         }
-        // The configuration need not tell where the running daemon has been seen to keep its data.
+        // The configuration may not name the database directory that the running daemon was seen to use.
         if self.store.shows_owner(uid) {
             return true;
         }
@@ -127,15 +127,15 @@ impl Users {
         false
     }
 
-    /// Whether admitting a user may have to wait for the directory.
+    /// Whether admitting a user may have to wait for the directory service.
     pub(super) fn needs_lookup(&self) -> bool {
         self.shown.iter().any(|user| self.known_uid(user).is_none())
     }
 
-    /// Learns the uids, in case the directory fails before the daemon listens.
+    /// Looks up the users' uids now, in case the directory service fails before the daemon listens.
     ///
-    /// Other processes trust one only once it is [admitted](Self::admit): the name may stand for another
-    /// user by then.
+    /// Other processes of the agent trust such a uid only once it is [admitted](Self::admit), because the name may
+    /// stand for another user by then.
     pub(super) async fn prefetch(self) {
         for user in &self.shown {
             self.look_up(user).await;
