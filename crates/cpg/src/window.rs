@@ -16,7 +16,8 @@
 //! is ordered after all its messages, so a message that is still in flight when the leave is delivered counts
 //! as dropped.
 //!
-//! If the daemon drops a message of more than [`LONG`] bytes, the window sends a copy, the [`Spare`], instead.
+//! If the daemon drops an unfragmented message of more than [`LONG`] bytes, the window sends a copy, the [`Spare`],
+//! instead. The window does so only over shared memory (see [`SendWindow::over`]).
 //!
 //! A few messages that are longer than a fragment are enough to fill the daemon's send queue. The daemon then
 //! leaves the next message unread until a new ring has formed, and may drop the message at that point. So the
@@ -49,7 +50,8 @@ const LONG: usize = 8 * PACKET - 1024;
 /// After this long without an exact match, the messages in flight may have been dropped.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 
-/// How long a confirmation waits for an exact match before the window sends a marker.
+/// How long a confirmation waits for an exact match before the window sends a marker. A *confirmation* tells a waiting
+/// sender whether its message was delivered.
 const PROOF_DELAY: Duration = Duration::from_millis(50);
 
 /// How soon a marker is repeated if the daemon has not accepted it.
@@ -75,8 +77,8 @@ pub(crate) struct SendWindow {
     /// The marks of the messages that were matched since the last exact match. A *mark* is the id under which a
     /// message awaits its confirmation in [`Confirmations`].
     unproven: Vec<u64>,
-    /// The last time that no message in flight could have been dropped, or that the daemon accepted a fragment,
-    /// whose echo will reveal any earlier drop.
+    /// The time from which [`SUSPECT_AFTER`] counts. It is reset by an exact match, by a send into an empty window, and
+    /// when the daemon accepts a fragment, because the fragment's echo will reveal any earlier drop.
     exact_at: Instant,
     marker_at: Option<Instant>,
     /// Whether a missing echo proves that no member has the message.
@@ -222,8 +224,8 @@ impl SendWindow {
         warning
     }
 
-    /// Counts the oldest `count` messages in flight as dropped. The `Events` report the drop before the echo
-    /// with the given `number`.
+    /// Counts the oldest `count` messages in flight as dropped. Echoes are numbered from 0, and the member's `Events`
+    /// stream reports the drop just before it yields echo `number`.
     ///
     /// Returns a warning, unless no message is lost: the daemon never drops a fragment, and a long message is
     /// sent again.
@@ -286,8 +288,9 @@ impl Gate<Cpg> for SendWindow {
             Call::Fragments(parts, _) => cost_of(parts),
             Call::Request(_) => 0,
         };
-        // The daemon has to accept all fragments of a message before the next membership change, however slow
-        // the ring is. So a restarted message waits for an empty window, and may then use twice the limit.
+        // A membership change makes the member restart a fragmented message, so the daemon has to accept all fragments
+        // between two changes, however slow the ring is. A restarted message therefore waits for an empty window, and
+        // may then use twice the limit.
         let limit = match request {
             Call::Fragments(parts, _) if self.is_restarting => match parts.kind() {
                 FragmentType::First => 0,

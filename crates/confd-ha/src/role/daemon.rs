@@ -19,7 +19,7 @@ use super::session::{Session, patience};
 use crate::read_only::ReadOnlySocket;
 use crate::{Builder, Client, Error, ErrorKind, Events, HaState, NodeId, Reconnect};
 
-/// How long NSO may take to change its role. The Pacemaker agent allows the same time.
+/// How long NSO may take to change its role. The Pacemaker agent's `order_timeout` has the same default for NSO.
 const NSO_ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long `keep_primary` may delay the first block while the holder checks whether the daemon is the primary.
@@ -97,7 +97,7 @@ impl Daemon {
         }
         self.confd.read_token_file()?;
         self.confd.read_access_file()?;
-        // A daemon that refuses subscriptions can still be closed.
+        // Ignore a failure to subscribe: the holder must be able to close a daemon that refuses subscriptions.
         let witness = self.confd.clone().events()?.once().subscribe().await.ok();
         let client = self.confd.clone().connect().await?;
         self.client.send_replace(Some(client));

@@ -23,8 +23,8 @@ use crate::{Builder, Client, NodeId};
 /// the program ends. A holder that is dropped without the HA socket only blocks writes, because a successor may
 /// have the socket.
 ///
-/// As a [`Stream`] it yields the reports of [`changed`](Self::changed), and ends after its error. It does not
-/// start with the current report, so call [`now`](Self::now) first.
+/// As a [`Stream`], a holder yields the results of [`changed`](Self::changed), and ends after the first error. The
+/// stream does not start with the current report, so call [`now`](Self::now) first.
 #[derive(Clone, Debug)]
 #[must_use = "the daemon is closed when this is dropped"]
 pub struct Holder {
@@ -163,7 +163,7 @@ impl Holder {
     pub async fn close(self) -> Result<(), Reason> {
         let (sender, closed) = oneshot::channel();
         self.set_goal(Goal::Closed);
-        // If the holder has ended, this drops `sender`.
+        // If the task has ended, the send fails and drops `sender`, so `closed` completes at once with an error.
         drop(self.endings.send(Ending::Close(sender)));
         closed.await.unwrap_or_else(|_| Err(self.now().end().unwrap_or(Reason::Ended)))
     }

@@ -163,7 +163,8 @@ impl Report {
             self.set_goal(Goal::Closed);
             self.fell_back = Some(reason.clone());
         } else if let (Some(Reason::LostRole), Reason::Evicted) = (&self.fell_back, &reason) {
-            // The event of the new controller's first command can arrive before the HA socket ends.
+            // The event of the evicting controller's first command can arrive before the HA socket ends. The goal has
+            // then fallen back with `LostRole`, although the real cause was the eviction.
             self.fell_back = Some(Reason::Evicted);
         }
         self.set_state(state);

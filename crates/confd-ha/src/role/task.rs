@@ -113,7 +113,8 @@ impl Task {
             self.has_failed = true;
             let state =
                 if self.daemon.has_stopped(&fault) { State::Stopped } else { State::MayTakeWrites };
-            // An eviction takes a second to recognize, and the previous state must not outlast the fault.
+            // Publish the state before calling `loss`, which takes a second to recognize an eviction. The report must
+            // not show the state from before the fault during that time.
             if state == State::MayTakeWrites {
                 self.reporter.set_state(state).await;
             }
@@ -265,8 +266,8 @@ impl Task {
                 result => return result,
             };
             self.reporter.update(|report| report.postpone(Reason::Failed(refusal))).await;
-            // The HA socket ends with this run of the daemon, which cancels the pursuit. A promotion therefore
-            // never reaches a later run.
+            // Wait only while holding the HA socket. If the daemon stops, the socket ends and the pursuit is cancelled,
+            // so a repeated promotion never reaches a restarted daemon.
             self.daemon.connect().await?;
             sleep(pause).await;
             if command != Command::Block {

@@ -8,8 +8,8 @@
 //! - an event or a status that is known to be newer than the command shows another role;
 //! - `IsPrimary`, `IsNone` or any newer event about the role matches none of the client's commands (see [`ends`]);
 //! - the event socket is lost, which may be the first sign that the daemon has restarted;
-//! - the model still does not agree, or a heartbeat is missed, when the reply is as old as `patience`. A hung daemon
-//!   can go unnoticed for that long anyway.
+//! - the model still does not agree, or a heartbeat is missed, when the command's reply is as old as `patience`, the
+//!   time for which a hung daemon can go unnoticed anyway.
 
 use std::time::Duration;
 
@@ -33,7 +33,8 @@ pub(super) struct Commanded {
 }
 
 impl Commanded {
-    /// Ignores the commands that have already been sent, because a status says more about the role that they set.
+    /// Ignores the commands that have already been sent, because a status says more about the node's role than those
+    /// commands do.
     pub(super) fn new(patience: Duration) -> Self {
         Self { patience, ended: Stamp::now(), lost_primary: Stamp::default() }
     }
@@ -184,8 +185,8 @@ fn ends(event: &HaEvent, command: &RoleCommand, has_command: bool, is_later: boo
         let is_leaving = *event == HaEvent::IsNone && is_secondary(command.view.role);
         is_later && role != Some(command.view.role) && !is_leaving
     } else {
-        // Only a command causes `IsPrimary` or `IsNone`, and these events can be older than `command` only if this
-        // client sent the command that caused them. No command of this client matches, so they count as later.
+        // Only a command causes `IsPrimary` or `IsNone`, and such an event can be older than `command` only if this
+        // client sent the command behind the event. No command of this client matches, so the event counts as later.
         is_later || matches!(event, HaEvent::IsPrimary | HaEvent::IsNone)
     }
 }

@@ -17,7 +17,7 @@ use crate::log::Log;
 use crate::parameters::Parameters;
 use crate::process::Process;
 
-/// Short, because the agent waits for the handshake before it ends a daemon, and the node may stay open until then.
+/// Short, because the agent awaits the handshake before it ends a daemon, and clients may have access until then.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Tells the daemon from a stranger at the guessed socket.
@@ -95,7 +95,7 @@ impl Guess {
         if self.record_if_beside_tcp(uid).await {
             return Ok(());
         }
-        // Another task's lookup may have succeeded since this user was refused.
+        // `uid` may be the uid of `starts_as`, if another task has looked up that name since `uid` was refused.
         let own = self.starts_as.as_ref().and_then(|user| self.users.known_uid(user));
         let starts_as_other_user = own.is_some_and(|own| own != uid);
         if starts_as_other_user || (self.is_managed && self.beside_tcp(uid).exists()) {

@@ -16,7 +16,8 @@ use crate::{command, lookup};
 
 const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
 
-/// A script that sets the daemon's variables after root's privileges are dropped, as its user can edit their files.
+/// Sets the daemon's variables only after root's privileges are dropped: the daemon's user can edit the files that the
+/// variables come from.
 const EXEC: &str = r#"eval "$QUORATE_EXPORTS"; unset QUORATE_EXPORTS; exec "$@""#;
 
 /// Runs the vendor's command with `option` against the running daemon, or runs `custom` in its place.
@@ -53,7 +54,7 @@ pub(crate) async fn build(
     let parameters @ Parameters { installation, .. } = &daemon.parameters;
     let standard = [&[installation.program.to_string_lossy().into_owned()], options].concat();
     let mut command = match custom {
-        // The replacement may change the user itself, which needs root.
+        // Unless the parameter `user` is set, run `custom` as root, because `custom` may switch users by itself.
         Some(words) if installation.user.is_some() && !parameters.has_user => {
             as_root(parameters, words, endpoint)
         }
@@ -138,7 +139,7 @@ async fn as_daemon(
     Ok(command)
 }
 
-/// Sets what the daemon inherits from this process, in place of Pacemaker's values.
+/// Replaces Pacemaker's umask and limit on open files in this process, because the daemon inherits both.
 pub(super) fn set_limits(installation: &Installation) {
     umask(Mode::from_raw_mode(0o022));
     let Some(wanted) = installation.max_files else { return };

@@ -20,7 +20,7 @@ pub(crate) struct Marks(PathBuf);
 pub(crate) enum Mark {
     /// The resource is started on this node.
     Active,
-    /// The agent started the resource, or adopted (took charge of) a running primary, with strict durability.
+    /// The agent started the resource, or adopted (took charge of) a running primary, with `durability=strict`.
     Strict,
     /// The daemon has to be started, or its start has not finished.
     Starting,
@@ -60,7 +60,7 @@ pub(crate) enum Mark {
 pub(crate) enum Note {
     /// The cause of the last failure, which `crm_resource --fail` cannot pass on. This note outlasts a `stop`.
     Failure,
-    /// What the last inspection found wrong with the settings.
+    /// What the supervisor found wrong with the settings when it last inspected them.
     Warning,
 }
 
@@ -138,7 +138,7 @@ impl Marks {
         if mark == Mark::CannotOpen { self.beside(name) } else { self.0.join(name) }
     }
 
-    /// Replaces a note, or removes it if `text` is `None`. A failure is prefixed with the current time.
+    /// Replaces a note, or removes it if `text` is `None`. The text of a [`Note::Failure`] gets a timestamp in front.
     pub(crate) fn note(&self, note: Note, text: Option<&str>) {
         let _lost = match (note, text) {
             (Note::Failure, Some(text)) => fs::write(

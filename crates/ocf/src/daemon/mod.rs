@@ -175,7 +175,7 @@ impl Daemon {
 
     /// Fails if a daemon runs that does not meet the [conditions].
     pub(crate) async fn check_conditions(&self) -> Result<(), Error> {
-        // Behind DNAT, something listens and no process is found.
+        // If `find` fails, check without a process: behind DNAT, something listens although no process is found.
         let Some(listener) = processes::find(self).await.transpose() else { return Ok(()) };
         let daemon = self.clone();
         blocking(move || conditions::check(&daemon.parameters, &daemon.marks, listener.ok())).await

@@ -11,7 +11,7 @@ use crate::{command, firewall};
 
 /// Lets clients in. `writable` turns the read-only mode off, if the resource uses that mode.
 pub(crate) async fn open(daemon: &Daemon, writable: bool) -> Result<(), Error> {
-    // When only the rules are applied again, an operator's read-only mode stays.
+    // An open node only has its firewall rules applied again, so that a read-only mode set by an operator stays on.
     if !daemon.marks.has(Mark::Open) {
         set_read_only(daemon, !writable).await?;
         hook(daemon, daemon.parameters.north_up.as_ref()).await?;

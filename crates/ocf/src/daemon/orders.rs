@@ -187,7 +187,8 @@ impl Orders {
         if !is_refused && cause.is_some_and(endpoint::is_absence) {
             return Ok(true);
         }
-        // The client may have refused the owner of the socket's path rather than the listener, or met a full queue.
+        // Look up who listens now: `refused` may be only the owner of the socket's path, and a full queue names no
+        // user.
         if let Some(guess) = self.guess_at(endpoint).filter(|_| is_refused || cause.is_some())
             && let Some(uid) = guess.stranger_or(refused).await
         {
@@ -232,7 +233,7 @@ impl Orders {
     }
 
     /// Fails if the daemon is in start phase 0. Only an order reveals that phase, so this sends `be_none` to a daemon
-    /// without a role. That would abort a copy of the database, so call this only for a daemon that has just started.
+    /// without a role. `be_none` would abort a database copy, so call this only for a daemon that has just started.
     pub(super) async fn started(&self) -> Result<(), Error> {
         self.order(async |client| match client.status().await?.state {
             HaState::None => client.be_none().await,

@@ -11,7 +11,7 @@ use crate::error::Error;
 /// A connection counts as stalled after this many retransmissions: about 3 s with Linux's initial timeout and backoff.
 const RETRANSMISSIONS: u8 = 4;
 
-/// The peers that do not acknowledge what was sent to or from `port`. Blocks.
+/// The peers that do not acknowledge what was sent to or from `port`. Does blocking I/O.
 pub(crate) fn stalled_peers(port: u16) -> Result<Vec<IpAddr>, Error> {
     let connections = tcp::connections(port).map_err(Error::Sockets)?.into_iter();
     let stalled = connections.filter(|socket| socket.unanswered >= RETRANSMISSIONS);

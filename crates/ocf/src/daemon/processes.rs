@@ -100,7 +100,7 @@ pub(crate) async fn kill(daemon: &Daemon) -> Result<(), Error> {
 /// is another program.
 ///
 /// The TCP port vanishes with the daemon, so call this before ending the daemon. No user is looked up,
-/// because the node may stay open until the daemon has ended.
+/// because a lookup can be slow, and clients may have access to the node until the daemon has ended.
 async fn record_listener_beside_tcp(daemon: &Daemon) {
     let Some(guess) = &daemon.orders.guess else { return };
     if let Some(uid) = guess.unknown_listener().await {
@@ -146,7 +146,7 @@ pub(crate) async fn end_applications(daemon: &Daemon) -> Result<(), Error> {
     Ok(())
 }
 
-/// The processes whose environment variable `name` has the tag of this resource.
+/// The processes that have the tag `name`, with the value that names this resource.
 pub(super) async fn with_tag(daemon: &Daemon, name: &str) -> Result<Vec<Process>, Error> {
     tagged::find(name, &daemon.tag, &daemon.run_directory).await
 }

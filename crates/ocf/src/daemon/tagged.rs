@@ -28,7 +28,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// How long to wait for a process that may have the variable.
 const READ_LIMIT: Duration = Duration::from_secs(10);
 
-/// How often the processes are listed. A process can fork and exit after it was listed, and a daemon does that twice.
+/// How many times the processes are listed. A process can fork and exit once listed, and a daemon does so twice.
 const LISTINGS: usize = 3;
 
 /// Returns the processes with this variable. Assumes that no such process is older than the files in `run_directory`.
@@ -93,7 +93,7 @@ fn classify(
     Err(Error::Timeout { what, limit: READ_LIMIT })
 }
 
-/// Returns what `read` says about each process. Gives up on the rest after `limit` without an answer.
+/// Returns what `read` says about each process. Omits the remaining processes once no answer has come for `limit`.
 ///
 /// A read from /proc blocks while the process holds a lock, so the read runs on a thread that can be abandoned.
 /// Another thread takes over the queue whenever answers stop coming.

@@ -30,7 +30,7 @@ impl Unlisted {
         files::read_json(&self.path()).unwrap_or_else(|| self.store.unlisted_ports())
     }
 
-    /// Looks at the daemon's sockets, and returns the ports if they have changed. Blocks.
+    /// Looks at the daemon's sockets, and returns the unlisted ports if they have changed. Does blocking I/O.
     pub(super) fn update(&self, parameters: &Parameters) -> Result<Option<Ports>, Error> {
         let known = self.remembered();
         let Some(found) = self.find(parameters, &known)? else { return Ok(None) };
@@ -38,14 +38,15 @@ impl Unlisted {
         if has_changed {
             files::write_json(&self.path(), &found)?;
         }
-        // A full disk must not leave a port open.
+        // The store's copy is for after a reboot. Ignore a failure to save it: a full disk must not leave a port open.
         let _tried_again = self.store.save_unlisted_ports(&found);
         Ok(has_changed.then_some(found))
     }
 
     /// Returns the unlisted ports, or `None` if they cannot be determined now.
     ///
-    /// Read-only mode stops writes on every port. With that mode, an unlisted port is left open for reads.
+    /// With `read_only=true` the set is empty: read-only mode stops writes on every port, so unlisted ports stay open
+    /// for reads.
     fn find(&self, parameters: &Parameters, known: &Ports) -> Result<Option<Ports>, Error> {
         let Some(listed) = parameters.ports.as_ref().filter(|_| !parameters.rules.read_only) else {
             return Ok(Some(Ports::default()));

@@ -113,7 +113,7 @@ impl Users {
         if self.shown.iter().any(|user| self.known_uid(user) == Some(uid)) {
             return true;
         }
-        // The configuration may not name the database directory that the running daemon was seen to use.
+        // Trust the owner of the database that the daemon was seen to use, which the configuration may not name.
         if self.store.shows_owner(uid) {
             return true;
         }
