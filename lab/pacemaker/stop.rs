@@ -5,7 +5,7 @@ use quorate_fixtures::live::available;
 
 use crate::cluster::wait_until;
 use crate::lab;
-use crate::listeners::{LOG_ORDERS, listen, redirect_port_4600, start_proxy};
+use crate::listeners::{LOG_ORDERS, listen, listen_at_port, redirect_port_4600, start_proxy};
 use crate::nso_node::{
     Agent, CUSTOM, ISOLATED, NODE, ON_SOCKET, ON_TCP, ORDER, ORDER_AT_SOCKET, ROLES, SOCKET,
     STRANGER, as_user, assert_names_remedy, configure, end_all, reset, start_service, try_all,
@@ -34,6 +34,7 @@ const SITUATIONS: &[fn()] = &[
     second_daemon_that_names_no_file_does_not_fail_the_stop,
     revoked_user_of_a_daemon_that_was_never_primary_gets_nothing,
     revoked_user_gets_nothing_although_an_edit_hides_the_ha_port,
+    user_of_a_former_primary_stays_trusted_after_an_edit_of_its_ha_port,
     stop_without_the_token_fails_beside_another_network_namespace,
     stop_without_the_token_looks_behind_a_proxy,
     stop_without_the_token_looks_at_the_ha_port_of_the_daemon_that_runs,
@@ -211,8 +212,21 @@ fn revoked_user_gets_nothing_although_an_edit_hides_the_ha_port() {
     let trusting = format!("{} ipc_users={STRANGER}", ROLES.0);
     Agent(&trusting).assert_returns("start", 0);
     NODE.sh("sed -i s/2099/2098/ /opt/nso/ncs.conf");
+    // Another program at the HA port does not make the daemon a former primary.
+    listen_at_port(4570);
     Agent(&trusting).assert_returns("stop", 0);
     assert_names_remedy(ROLES.call("start"), 1);
+}
+
+fn user_of_a_former_primary_stays_trusted_after_an_edit_of_its_ha_port() {
+    NODE.sh(&format!("cd /opt/nso; chown {STRANGER} cdb; chmod g+w ."));
+    start_service(STRANGER);
+    Agent(&format!("{} ipc_users={STRANGER}", ROLES.0)).start_as_primary();
+    ROLES.assert_returns("stop", 0);
+    configure("<ha><port>4580</port></ha>");
+    ROLES.assert_returns("start", 0);
+    ROLES.assert_returns("stop", 0);
+    assert_is_stopped(ROLES, true);
 }
 
 fn stop_without_the_token_fails_beside_another_network_namespace() {

@@ -11,7 +11,7 @@ use super::endpoint::Recorded;
 use super::{Daemon, Marks, processes};
 use crate::files;
 use crate::parameters::Parameters;
-use crate::process::{Process, is_port_taken};
+use crate::process::Process;
 
 const RECORD: &str = "left-running";
 
@@ -19,22 +19,25 @@ const RECORD: &str = "left-running";
 struct Contact {
     listener: Process,
     endpoint: Recorded,
-    /// The listener's user, if that user is trusted and the resource's HA port still has a listener.
+    /// The listener's user, if that user is trusted and a `stop` has found the listener at the resource's HA port.
     user: Option<u32>,
     access_file: Option<String>,
 }
 
 /// Records the daemon that the agent has taken over, if that daemon still runs.
 pub(crate) async fn record(daemon: &Daemon) {
+    let Parameters { installation, rules, .. } = &daemon.parameters;
     let Ok(Some(listener)) = processes::launched(daemon).await else { return };
     let Some(endpoint) = daemon.orders.endpoint().await else { return };
-    let was_primary = is_port_taken(daemon.parameters.rules.ha_port).unwrap_or(false);
+    let path = daemon.marks.beside(RECORD);
+    let earlier = files::read_json::<Contact>(&path).filter(|earlier| earlier.listener == listener);
+    let was_primary = earlier.is_some_and(|earlier| earlier.user.is_some())
+        || listener.tcp_ports().is_ok_and(|ports| ports.contains(&rules.ha_port));
     let user =
         listener.user().filter(|uid| was_primary && daemon.orders.users.known().contains(uid));
-    let access_file = daemon.parameters.installation.access_file.as_deref();
-    let access_file = access_file.and_then(Path::to_str).map(str::to_owned);
+    let access_file = installation.access_file.as_deref().and_then(Path::to_str).map(str::to_owned);
     let contact = Contact { listener, endpoint: Recorded::new(&endpoint), user, access_file };
-    let _not_kept = files::write_json(&daemon.marks.beside(RECORD), &contact);
+    let _not_kept = files::write_json(&path, &contact);
 }
 
 /// Adds the recorded endpoint and user to the installation, for as long as the recorded listener runs.

@@ -187,8 +187,7 @@ impl Orders {
         if !is_refused && cause.is_some_and(endpoint::is_absence) {
             return Ok(true);
         }
-        // Look up who listens now: `refused` may be only the owner of the socket's path, and a full queue names no
-        // user.
+        // Look up who listens now: `refused` may be only the socket file's owner, and a full queue names no user.
         if let Some(guess) = self.guess_at(endpoint).filter(|_| is_refused || cause.is_some())
             && let Some(uid) = guess.stranger_or(refused).await
         {
