@@ -66,8 +66,8 @@
 //! status query, nothing closes the daemon until you spawn another holder.**
 //!
 //! Like a [reconnecting client](crate::Builder::reconnect), a holder misses a takeover while it is disconnected, or if
-//! the daemon stops within a second of the takeover. A daemon that is stopping counts as taken over if it still
-//! admits clients a second after it has closed the HA socket.
+//! the daemon stops or hangs within a second of the takeover, and then restarts. A daemon that is stopping counts as
+//! taken over if it still admits clients a second after it has closed the HA socket.
 //!
 //! # Limits
 //!
