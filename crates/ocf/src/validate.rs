@@ -32,8 +32,8 @@ pub(crate) fn consistency(parameters: &Parameters) -> Result<(), Outcome> {
 /// The checks of `start`. What the default of `durability` needs counts as missing on this node
 /// alone, so that Pacemaker leaves the resource running on the others.
 pub(crate) async fn start(parameters: &Parameters) -> Result<(), Outcome> {
-    refuse(Code::Installed, remark::hidden_sockets())?;
     installation(parameters)?;
+    refuse(Code::Installed, remark::hidden_sockets())?;
     // Only root can ask the kernel.
     if !parameters.rules.strict || !rustix::process::geteuid().is_root() {
         return Ok(());
