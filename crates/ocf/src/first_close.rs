@@ -16,7 +16,7 @@ use crate::{files, firewall, program};
 
 pub(crate) const RECORD: &str = "first-close";
 
-/// Records a run of `close`, unless an earlier run is recorded.
+/// Records the daemons that are running now. Only the first `close` since the boot writes the record.
 pub(crate) fn record(marks: &Marks) -> Result<(), Error> {
     if earlier_daemons(marks).is_some() {
         return Ok(());

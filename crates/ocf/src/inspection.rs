@@ -128,7 +128,7 @@ mod tests {
         ] {
             assert!(table.lines().any(|it| it == line), "{table}");
         }
-        assert!(problem.as_ref().is_some_and(|it| it.contains("bin/confd")), "{problem:?}");
+        assert!(problem.as_ref().is_some_and(|reason| reason.contains("bin/confd")), "{problem:?}");
         assert!(inspect(Flavour::Confd, &["colour=red"]).await.unwrap_err().contains("colour"));
     }
 }

@@ -13,7 +13,7 @@ use crate::trial::Trial;
 const FORGET: &str = "rm -rf /var/lib/quorate-ocf/app/database /var/lib/confd/quorate-identity \
                       /run/resource-agents/quorate-app*";
 
-/// Waits until Pacemaker has given up on `count` nodes, each after a failed start with this cause.
+/// Waits until `start` has failed with `cause` on `count` nodes.
 fn assert_starts_fail(trial: &Trial<'_>, count: usize, cause: &str) {
     let is_expected = |failure: &String| failure.contains("app_start_0") && failure.contains(cause);
     wait_until("the starts have failed", || {

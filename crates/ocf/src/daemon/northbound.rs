@@ -58,9 +58,9 @@ async fn close_ports(daemon: &Daemon) -> Result<(), Error> {
 
 /// Searches for unlisted ports, and returns whether the [`client_ports`] have changed.
 async fn update_client_ports(daemon: &Daemon) -> bool {
-    let (parameters, unlisted) = (daemon.parameters.clone(), daemon.unlisted.clone());
-    // The search fails if the daemon ends meanwhile. Returning that error would get the next daemon killed, so the
-    // error is ignored, and the next `close` searches again.
+    let parameters = daemon.parameters.clone();
+    let unlisted = daemon.unlisted.clone();
+    // The search fails if the daemon ends. An error would get the next daemon killed, so the next `close` retries.
     let updated = blocking(move || unlisted.update(&parameters)).await;
     let Ok(Some(ports)) = updated else { return false };
     daemon.log.note(format_args!("client ports that northbound_ports lacks: [{ports}]"));
