@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use corosync_cpg::view::Replica;
+use corosync_cpg::{Event, RingId};
 use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_tests::host::has_commit;
 use quorate_tests::process::Running;
@@ -20,8 +21,7 @@ pub(super) enum Program {
 }
 
 impl Program {
-    /// Builds the program against the previous release, and returns its path. Returns `None` if the
-    /// test is skipped.
+    /// Builds the program against 0.3.0, and returns its path. Returns `None` if the test is skipped.
     pub(super) fn build_old() -> Option<String> {
         has_commit(PREVIOUS_RELEASE).then(|| build(PREVIOUS_RELEASE, "replica"))
     }
@@ -77,16 +77,47 @@ impl Program {
             sleep(Duration::from_millis(20)).await;
         }
     }
+
+    /// Appends `letter` to `state`, exactly once.
+    ///
+    /// A busy machine can make corosync form a new ring at any moment, which ends the view. Only
+    /// then may the command fail, and the next read has to show its outcome.
+    async fn append(&mut self, bed: &Testbed, state: &str, letter: char) {
+        let appended = format!("{state}{letter}");
+        loop {
+            let ring = ring_id(bed).await;
+            assert_eq!(self.read().await, state);
+            let error = match self.call(&letter.to_string()).await {
+                Ok(text) => return assert_eq!(text, appended),
+                Err(error) => error,
+            };
+            let text = self.read().await;
+            assert_ne!(ring_id(bed).await, ring, "the command failed in a stable ring: {error}");
+            if text == appended {
+                return assert!(error.starts_with("outcome unknown"), "{error}");
+            }
+        }
+    }
+}
+
+/// Returns the id of node 1's ring.
+async fn ring_id(bed: &Testbed) -> RingId {
+    let (_member, mut events) = bed.join(1, "ring", |builder| builder).await.unwrap();
+    loop {
+        if let Event::Ring(ring) = events.next().await.unwrap().unwrap() {
+            return ring.ring_id;
+        }
+    }
 }
 
 /// Waits until all have the `expected` state, and then lets each append a letter.
-pub(super) async fn write_on(programs: &mut [Program], expected: &mut String) {
+pub(super) async fn write_on(bed: &Testbed, programs: &mut [Program], expected: &mut String) {
     for program in programs.iter_mut() {
         assert_eq!(program.read().await, *expected);
     }
     for program in programs {
         let letter = char::from(b'a' + u8::try_from(expected.len() % 26).unwrap());
+        program.append(bed, expected, letter).await;
         expected.push(letter);
-        assert_eq!(program.call(&letter.to_string()).await.as_ref(), Ok(&*expected));
     }
 }

@@ -21,7 +21,7 @@ struct Service<'a> {
 
 impl Service<'_> {
     async fn write(&mut self) {
-        write_on(&mut self.programs, &mut self.state).await;
+        write_on(self.bed, &mut self.programs, &mut self.state).await;
     }
 
     /// Stops all programs, and starts one on each of the first `nodes`.
@@ -106,7 +106,7 @@ fn a_mixed_group_starts_once_a_reload_makes_the_list_certain() {
         all[1].until_refused("node list may be incomplete").await;
 
         accept(nodes, &[]);
-        write_on(&mut all, &mut String::new()).await;
+        write_on(bed, &mut all, &mut String::new()).await;
     });
 }
 

@@ -34,17 +34,17 @@ fn assert_no_reset(programs: &[Program]) {
 async fn upgrade_three_nodes(path: &str, bed: &Testbed, order: [u32; 3]) {
     let mut all = [1, 2, 3].map(|node| Program::old(path, bed, node));
     let mut expected = String::new();
-    write_on(&mut all, &mut expected).await;
+    write_on(bed, &mut all, &mut expected).await;
     for node in order {
         all[node as usize - 1].stop().await;
         all[node as usize - 1] = Program::new(bed, node).await;
-        write_on(&mut all, &mut expected).await;
+        write_on(bed, &mut all, &mut expected).await;
 
         bed.isolate(3);
         all[2].until_refused("no quorum").await;
-        write_on(&mut all[..2], &mut expected).await;
+        write_on(bed, &mut all[..2], &mut expected).await;
         bed.merge();
-        write_on(&mut all, &mut expected).await;
+        write_on(bed, &mut all, &mut expected).await;
     }
     assert_no_reset(&all);
 }
@@ -75,11 +75,11 @@ fn an_upgrade_of_two_nodes_keeps_the_state_without_a_reset() {
     on_fake(2, async |bed| {
         let mut all = [1, 2].map(|node| Program::old(&path, bed, node));
         let mut expected = String::new();
-        write_on(&mut all, &mut expected).await;
+        write_on(bed, &mut all, &mut expected).await;
         for node in [2, 1] {
             all[node as usize - 1].stop().await;
             all[node as usize - 1] = Program::new(bed, node).await;
-            write_on(&mut all, &mut expected).await;
+            write_on(bed, &mut all, &mut expected).await;
         }
         assert_no_reset(&all);
     });
