@@ -99,12 +99,24 @@ impl<'a> Bench<'a> {
         pair: impl Fn(&str) -> [Contender; 2],
         metrics: &[Metric],
     ) -> Outcome<Option<Comparison>> {
+        self.compare_means(host, title, pair, metrics, 1)
+    }
+
+    /// Like [`compare`](Self::compare), but each round takes the mean of `runs` alternating runs.
+    pub(crate) fn compare_means(
+        &mut self,
+        host: &Host,
+        title: &str,
+        pair: impl Fn(&str) -> [Contender; 2],
+        metrics: &[Metric],
+        runs: usize,
+    ) -> Outcome<Option<Comparison>> {
         if !self.wants(title) {
             return Ok(None);
         }
         eprintln!("{}: {title}", self.section);
         let pairs = RUNTIMES.map(pair);
-        let all_samples = self.run_undisturbed(host, title, pairs.as_flattened())?;
+        let all_samples = self.run_undisturbed(host, title, pairs.as_flattened(), runs)?;
         if let Some(samples) = all_samples.get(&Contender::new(C_LOOP)) {
             self.results.spread.add(self.section, median(samples.iter().map(TIME.of)));
         }
@@ -128,11 +140,12 @@ impl<'a> Bench<'a> {
         host: &Host,
         title: &str,
         contenders: &[Contender],
+        runs: usize,
     ) -> Outcome<HashMap<Contender, Vec<Sample>>> {
         let mut is_repeated = false;
         loop {
             let others = OtherProcesses::start()?;
-            let samples = self.run_rounds(host, contenders)?;
+            let samples = self.run_rounds(host, contenders, runs)?;
             let busy = others.busy_cores()?;
             if busy <= MAX_BUSY_CORES {
                 return Ok(samples);
@@ -146,20 +159,24 @@ impl<'a> Bench<'a> {
         }
     }
 
-    /// Runs each contender once per round, even if it is listed for both runtimes, as a C program is.
+    /// Runs each contender `runs` times per round, even if it is listed for both runtimes, as a C program is.
     fn run_rounds(
         &self,
         host: &Host,
         contenders: &[Contender],
+        runs: usize,
     ) -> Outcome<HashMap<Contender, Vec<Sample>>> {
-        let mut all_samples = HashMap::<_, Vec<_>>::new();
-        for round in 0..self.rounds {
+        let mut all_samples = HashMap::<Contender, Vec<Sample>>::new();
+        for run in 0..self.rounds * runs {
             for contender in contenders {
                 let samples = all_samples.entry(contender.clone()).or_default();
-                if samples.len() == round {
+                if samples.len() == run {
                     samples.push(contender.run(self.programs, host)?);
                 }
             }
+        }
+        for samples in all_samples.values_mut() {
+            *samples = samples.chunks(runs).map(Sample::mean).collect();
         }
         Ok(all_samples)
     }

@@ -97,6 +97,15 @@ impl Contender {
 pub(crate) struct Sample(Map<String, Value>);
 
 impl Sample {
+    /// Returns the mean of each number. Panics if there is no sample.
+    pub(crate) fn mean(samples: &[Self]) -> Self {
+        let mean = |key: &String| {
+            let sum: f64 = samples.iter().map(|sample| sample.get(key)).sum();
+            (key.clone(), Value::from(sum / samples.len() as f64))
+        };
+        Self(samples[0].0.keys().map(mean).collect())
+    }
+
     /// Returns NaN for a key that no process has printed.
     pub(crate) fn get(&self, key: &str) -> f64 {
         self.0.get(key).and_then(Value::as_f64).unwrap_or(f64::NAN)

@@ -30,10 +30,11 @@
 //!
 //! Over sockets every message is a datagram. `sendmmsg` and `recvmmsg` are not used, because most
 //! of the kernel's work is per datagram. A sender yields after every 256 KiB or 32 messages so that
-//! events are read: corosync waits 50 ms before retrying a full event ring. Those waits do not slow
-//! our long messages: the ring fills less often than with C. What rises is the number of token
-//! rotations per message (`stats.srp.orf_token_rx`), while our threads wait for a core. Most of the
-//! gap closes with `system.sched_rr: no`. Larger or smaller batches do not close it.
+//! events are read: corosync waits 50 ms before retrying a full event ring.
+//!
+//! A stream of messages loses its time to preemption by the daemon, as `docs/library/performance.md`
+//! describes. None of these changes closes the gap: a window of twice the size, longer batches, no
+//! batches, no yield after a batch, and receiving on a timer while the member sends.
 //!
 //! The third system call over sockets is a receive that finds the socket empty. The driver needs it
 //! because its wake-ups are edge-triggered. The daemon counts an event only after sending it, so
@@ -68,6 +69,14 @@ const CONFD: &str = "ConfD";
 const TRANSPORT_NAMES: [(&str, &str); 2] = [("shm", "shared memory"), ("socket", "sockets")];
 
 const CROWDED_LISTING: &str = "cmap by prefix beside 10,000 other keys";
+
+/// The section of `corosync.conf` that turns off real-time scheduling.
+const NO_REAL_TIME: &str = "system {\n  sched_rr: no\n}";
+
+/// The runs in one round of a stream of messages. Beside a real-time daemon, single runs differ by a
+/// factor of two and more.
+const STREAM_RUNS: usize = 10;
+const ORDINARY_STREAM_RUNS: usize = 3;
 
 /// What a server and its client have to share.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -105,7 +114,7 @@ pub(crate) fn all(
         crowded_listing(bench, transport)?;
         nodes_beside_a_flood(bench, transport)?;
         notifications(bench, &corosync)?;
-        messages(bench, &corosync)?;
+        messages(bench, &corosync, transport)?;
         delivery(bench, &corosync, 0)?;
         many_connections(bench, &corosync, transport_name, connections)?;
     }
@@ -152,7 +161,7 @@ fn commands(bench: &mut Bench<'_>, (transport, transport_name): (&str, &str)) ->
 /// Calls through a recorder, and against its capture, compared with our own direct calls.
 fn recording(bench: &mut Bench<'_>, (transport, transport_name): (&str, &str)) -> Outcome<()> {
     let real_time = Host::corosync(transport, 1)?;
-    let ordinary = Host::corosync_with(transport, 1, "system {\n  sched_rr: no\n}")?;
+    let ordinary = Host::corosync_with(transport, 1, NO_REAL_TIME)?;
     for (host, priority) in [(&real_time, ""), (&ordinary, ", no real-time priority")] {
         for (title, direct, case) in [
             ("a recorded call", "rtt 2000", "recorded-rtt 2000"),
@@ -346,13 +355,20 @@ fn notifications(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
     Ok(())
 }
 
-fn messages(bench: &mut Bench<'_>, host: &Host) -> Outcome<()> {
+/// One member sends as fast as it can, and receives its own messages.
+fn messages(bench: &mut Bench<'_>, host: &Host, transport: &str) -> Outcome<()> {
+    let ordinary = Host::corosync_with(transport, 1, NO_REAL_TIME)?;
     for (size, bytes, n) in
         [("64 B", 64, 64_000), ("1 KiB", 1024, 64_000), ("64 KiB", 65_536, 3200)]
     {
         let load = format!("{n} {bytes} 1 {n}");
         let (c, ours) = (format!("group flood {load}"), format!("group-flood {load} 1"));
-        bench.versus(host, &format!("{size} messages"), [&c, &ours], &[TIME, CPU])?;
+        let pair =
+            |runtime: &str| [c.clone(), format!("ours {runtime} {ours}")].map(Contender::new);
+        let title = format!("{size} messages");
+        bench.compare_means(host, &title, pair, &[TIME, CPU], STREAM_RUNS)?;
+        let title = format!("{size} messages, no real-time priority");
+        bench.compare_means(&ordinary, &title, pair, &[TIME, CPU], ORDINARY_STREAM_RUNS)?;
         if bytes == 64 {
             let title = format!("{size} messages, 64 tasks");
             bench.versus(host, &title, [&c, &format!("group-flood {load} 64")], &[TIME, CPU])?;
