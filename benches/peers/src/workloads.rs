@@ -29,11 +29,11 @@
 //!   `read`.
 //!
 //! Over sockets every message is a datagram. `sendmmsg` and `recvmmsg` are not used, because most
-//! of the kernel's work is per datagram. A sender yields after every 256 KiB or 32 messages so that
-//! events are read: corosync waits 50 ms before retrying a full event ring.
+//! of the kernel's work is per datagram. A sender yields after every 256 KiB, or 32 messages (128 over
+//! sockets), so that events are read: corosync waits 50 ms before retrying a full event ring.
 //!
 //! A stream of messages loses its time to preemption by the daemon, as `docs/library/performance.md`
-//! describes. None of these changes closes the gap: a window of twice the size, longer batches, no
+//! describes. None of these changes closes the gap for long messages: a window of twice the size, no
 //! batches, no yield after a batch, and receiving on a timer while the member sends.
 //!
 //! The third system call over sockets is a receive that finds the socket empty. The driver needs it
