@@ -13,18 +13,21 @@ macro_rules! eprintln {
 }
 
 mod confd;
+mod elections;
 mod harness;
 mod migration;
 mod quorum;
 
 #[test]
 fn every_sample_of_these_pages_is_tested() {
-    let tests = [include_str!("confd.rs"), include_str!("quorum.rs")].concat();
+    let tests = [include_str!("confd.rs"), include_str!("elections.rs"), include_str!("quorum.rs")]
+        .concat();
     for page in [
         "README.md",
         "crates/confd-ha/README.md",
         "crates/votequorum/README.md",
         "docs/library/confd.md",
+        "docs/library/elections.md",
         "docs/library/getting-started.md",
         "docs/library/quorum.md",
     ] {
