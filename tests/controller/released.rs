@@ -1,4 +1,4 @@
-//! The records of every released controller, and the reports of the previous release.
+//! The records of every released controller, and the reports of 0.3.0.
 //!
 //! The record has not changed since 0.1.2.
 

@@ -1,4 +1,4 @@
-//! Scripts written against the previous release keep working.
+//! Scripts written against 0.3.0 keep working.
 //!
 //! `options.txt` has all options of 0.3.0, and `session.txt` and `metrics.txt` are what its binary printed.
 //! At a release, take them from the new binary, with any new commands.

@@ -223,7 +223,7 @@ mod tests {
         assert_eq!(Frame::decode(bytes), Some(frame));
     }
 
-    /// Members have to read and write these bytes, as the previous release does.
+    /// Members have to read and write these bytes, as 0.3.0 does.
     #[test]
     fn released_frames_are_unchanged() {
         let id = ViewId { number: 0x0708, ring: RingId::new(NodeId::new(0x0102), 0x0304_0506) };

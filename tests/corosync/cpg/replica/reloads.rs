@@ -81,7 +81,7 @@ fn a_majority_keeps_serving_while_the_list_is_uncertain() {
     });
 }
 
-/// Node 2 has the previous release.
+/// Node 2 has 0.3.0.
 #[test]
 #[ignore = "slow"]
 fn a_mixed_group_starts_once_a_reload_makes_the_list_certain() {

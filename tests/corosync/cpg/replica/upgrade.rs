@@ -1,4 +1,4 @@
-//! Replicas of the previous release in one group with today's.
+//! Replicas of 0.3.0 in one group with today's.
 
 use std::time::Duration;
 

@@ -108,8 +108,8 @@ impl Census {
 
 /// Returns a member that has served, and finds no node missing.
 ///
-/// The verdict of a new replica is not enough: in the previous release it can rest on a list that a
-/// refused reload had already shortened.
+/// A new replica is no witness. Replicas of 0.3.0 apply the same rule, because in 0.1.15 a new replica's
+/// verdict could rest on a list that a refused reload had already shortened.
 pub(super) fn find_witness(states: &BTreeMap<Address, Bytes>) -> Option<Address> {
     let is_witness =
         |report: Report| report.epoch > 0 && report.votes.expected == Votes::NONE_MISSING;

@@ -9,7 +9,7 @@
 //! A view without most voters serves only if it has all nodes, because then nobody is left to wait for.
 //! A view reports a [`Reset`] unless most voters of the winning history are [accounted for](accounted_for).
 //!
-//! A view can have replicas of the previous release, which have to reach the same decision.
+//! A view can have replicas of 0.3.0, which have to reach the same decision.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

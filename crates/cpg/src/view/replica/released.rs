@@ -1,4 +1,4 @@
-//! Replicas have to read and write the bytes in the `released*.hex` files, as the previous release does.
+//! Replicas have to read and write the bytes in the `released*.hex` files, as 0.3.0 does.
 
 use std::collections::BTreeSet;
 use std::error::Error;
