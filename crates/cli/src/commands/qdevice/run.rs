@@ -50,7 +50,8 @@ and no `two_node`; `quorate reload` loads it";
 /// 3.3 s. It follows a reloaded timeout, waits for corosync to start, and unregisters on exit.
 /// After SIGUSR2 it exits without unregistering, so that its vote lasts through a restart.
 ///
-/// Asks for confirmation if corosync-qdevice holds the device, and never unregisters such a device.
+/// Asks for confirmation if corosync-qdevice holds the device. At the exit, the device stays registered if
+/// corosync-qdevice is seen to run.
 ///
 /// If corosync has deferred the registration because a node has just failed, exiting waits for it for up
 /// to 80 s. A second signal ends the command at once.
