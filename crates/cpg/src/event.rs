@@ -25,6 +25,15 @@ pub enum Event {
     /// The initial ring, or a ring change. Follows the `Configuration` caused by the same change.
     ///
     /// Even without a `Configuration`, a change [can follow lost messages](crate#messages-around-a-merge).
+    ///
+    /// A pause of one node's corosync can also cause a new ring:
+    ///
+    /// | The daemon pauses | Members on other nodes get | Members on its node get |
+    /// |---|---|---|
+    /// | For less than the token timeout | Nothing, or from about half of the timeout, `Ring` with the same nodes | The same |
+    /// | For less than the token and consensus timeouts together | `Ring` with the same nodes | The same |
+    /// | For longer | The events of a partition, and then of a merge | The leave of all other nodes' members, their join, and `Ring` |
+    /// | Again during that merge | The same | Possibly only `Ring`, although they have missed messages |
     #[doc(alias = "cpg_totem_confchg_fn_t")]
     Ring(TotemConfchg),
     /// An unrecognized event.

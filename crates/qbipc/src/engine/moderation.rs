@@ -2,7 +2,8 @@
 //!
 //! A client that is faster than its daemon sleeps after nearly every event, and waking it costs both
 //! sides more than the event does. So in a flood, the driver takes the socket that announces events
-//! out of epoll, and receives on a timer until the flood ends.
+//! out of epoll, and receives on a timer until the flood ends. Merely not polling the socket would not
+//! do, because the kernel would still wake tokio's thread.
 
 use std::io;
 use std::task::{Context, Poll, ready};

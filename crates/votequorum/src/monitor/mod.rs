@@ -60,9 +60,12 @@ pub use self::companion::{Companion, CompanionSlot};
 /// token turns unknown at the first check after [`MonitorBuilder::max_age`].
 ///
 /// **Another node's fault can make a healthy node's verdict unknown.** The default limits usually
-/// outlast the failure of one node. They can expire if that node returns or fails again while the new
-/// membership forms, if it can send but not receive, or under
-/// [heavy cpg traffic](MonitorBuilder#heavy-cpg-traffic).
+/// outlast the failure of one node. They can expire in these cases:
+///
+/// - The other node returns or fails again while the new ring forms, so the ring forms late. A crash loop can do that,
+///   or a network outage of about 5 s. corosync itself may then briefly drop the quorum, so longer limits do not always help.
+/// - The other node can send but not receive. The ring token may then be missing for one more consensus timeout.
+/// - The other node crashes under [heavy cpg traffic](MonitorBuilder#heavy-cpg-traffic).
 ///
 /// While a membership is undecided the previous verdict holds for a limited time, with
 /// [`forming`](crate::QuorumView::forming) set. If the new ring needs the vote of a quorum device, the
