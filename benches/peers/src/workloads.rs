@@ -29,8 +29,8 @@
 //!   `read`.
 //!
 //! Over sockets every message is a datagram. `sendmmsg` and `recvmmsg` are not used, because most
-//! of the kernel's work is per datagram. A sender yields after every 256 KiB, or 32 messages (128 over
-//! sockets), so that events are read: corosync waits 50 ms before retrying a full event ring.
+//! of the kernel's work is per datagram. A sender yields after every 256 KiB or 32 messages so that
+//! events are read: corosync waits 50 ms before retrying a full event ring.
 //!
 //! A stream of messages loses its time to preemption by the daemon, as `docs/library/performance.md`
 //! describes. None of these changes closes the gap for long messages: a window of twice the size, no

@@ -18,9 +18,9 @@ use tokio::runtime::{Runtime, RuntimeFlavor};
 
 use crate::cpg::support::{client, next, on_clusters};
 
-/// The number of messages that each member sends, which is also its pid. A batch has 32 messages, or
-/// 128 over sockets. The last number is more than the notification socket has room for.
-const COUNTS: [u32; 11] = [1, 2, 31, 32, 33, 64, 65, 127, 128, 129, 350];
+/// The number of messages that each member sends, which is also its pid. A batch has 32 messages. The
+/// last number is more than the notification socket has room for.
+const COUNTS: [u32; 8] = [1, 2, 31, 32, 33, 64, 65, 350];
 
 const WITNESS: u32 = 1001;
 

@@ -1,7 +1,7 @@
 //! Sending messages: their order, fragmentation, and flow control.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corosync_cpg::{ErrorKind, MAX_PAYLOAD, MAX_UNFRAGMENTED, Member, TrySendError};
@@ -170,6 +170,34 @@ fn sent_messages_are_delivered_after_the_member_is_dropped() {
                 while next_configuration(&mut events).await.left.is_empty() {}
             }
         });
+    });
+}
+
+/// tokio's budget lets this reader take 42 messages in one turn, so the sender has to yield before it has sent more.
+#[test]
+#[ignore = "slow"]
+fn a_sender_does_not_outrun_a_reader_on_its_thread_that_awaits_locks() {
+    const COUNT: u32 = 40_000;
+    on_a_node(async || {
+        let client = client(1001, |builder| builder.event_capacity(4096)).await;
+        let (member, mut events) = client.join("g").await.unwrap();
+        let sender = tokio::spawn(async move {
+            for i in 0..COUNT {
+                member.send(numbered(i, 1024)).await.unwrap();
+            }
+        });
+        let reader = tokio::spawn(async move {
+            let lock = tokio::sync::Mutex::new(());
+            for i in 0..COUNT {
+                assert_eq!(number(&next_message(&mut events).await.payload), i);
+                drop(lock.lock().await);
+                drop(lock.lock().await);
+                let busy_since = Instant::now();
+                while busy_since.elapsed() < Duration::from_micros(20) {}
+            }
+        });
+        reader.await.unwrap();
+        sender.await.unwrap();
     });
 }
 

@@ -31,6 +31,13 @@ pub(super) const DRAIN_LIMIT: u64 = 2 * MAX_MSG_SIZE as u64;
 /// finds no room for an event delays it by tens of milliseconds.
 const BATCH_BYTES: usize = 256 * 1024;
 
+/// The minimum size that a request counts towards [`BATCH_BYTES`]. It limits the number of requests
+/// in a batch.
+///
+/// Longer batches are faster over sockets, but let a sender outrun a reader on its thread. tokio gives a task a
+/// budget of 128 operations per turn, and a reader may spend several of them on each message.
+const MIN_REQUEST_COST: usize = BATCH_BYTES / 32;
+
 /// The most requests in flight over sockets. More replies could overflow the daemon's socket.
 const SOCKET_WINDOW: u32 = 64;
 
@@ -58,18 +65,6 @@ pub(super) fn limits(connection: &Connection, window: NonZeroU8) -> Limits {
 /// spins if the socket takes only a part of them, as it can from 32 KiB.
 fn max_unpolled(connection: &Connection) -> u32 {
     connection.max_msg_size().min(64 * 1024) / 4
-}
-
-/// Returns the most requests in a batch of [`BATCH_BYTES`].
-///
-/// Over sockets, each request and each event takes a system call. A sender that stops for events
-/// more often cannot stay ahead of corosync, whose idle token then takes the processors.
-#[inline]
-fn batch_requests(connection: &Connection) -> usize {
-    match connection.connection_type() {
-        ConnectionType::Socket => 128,
-        _ => 32,
-    }
 }
 
 /// The current connection, if any, and the buffers that messages pass through.
@@ -360,7 +355,7 @@ impl Link {
         }
         session.passed(request);
         self.moderation.record_request();
-        *batched += (head.len() + body.len()).max(BATCH_BYTES / batch_requests(connection));
+        *batched += (head.len() + body.len()).max(MIN_REQUEST_COST);
         if *batched >= BATCH_BYTES {
             *batched = 0;
             Ok(Staged::BatchFull)
