@@ -16,8 +16,8 @@ use super::{Text, start};
 use crate::cpg::released::{PREVIOUS_RELEASE, build};
 
 pub(super) enum Program {
-    Old(Running),
-    New(Replica<Text>),
+    Old { node: u32, process: Running },
+    New { node: u32, replica: Replica<Text> },
 }
 
 impl Program {
@@ -30,30 +30,30 @@ impl Program {
         let uid = if bed.is_live() { 0 } else { bed.fake().uid() };
         let mut command = bed.command(node, path);
         command.arg(bed.options(node, ServiceName::Cpg).service_name()).arg(uid.to_string());
-        Self::Old(Running::start(command.stdin(Stdio::piped())))
+        Self::Old { node, process: Running::start(command.stdin(Stdio::piped())) }
     }
 
     pub(super) async fn new(bed: &Testbed, node: u32) -> Self {
-        Self::New(start(bed, node, Text::default(), |builder| builder).await)
+        Self::New { node, replica: start(bed, node, Text::default(), |builder| builder).await }
     }
 
     pub(super) async fn stop(&mut self) {
         match self {
-            Self::Old(process) => _ = process.kill(),
-            Self::New(replica) => replica.clone().leave().await,
+            Self::Old { process, .. } => _ = process.kill(),
+            Self::New { replica, .. } => replica.clone().leave().await,
         }
     }
 
     /// Submits a command, unless it is empty, and returns the state.
     pub(super) async fn call(&mut self, command: &str) -> Result<String, String> {
         match self {
-            Self::Old(process) => {
+            Self::Old { process, .. } => {
                 process.write_line(command);
                 // The new replicas have to keep running for the old one to answer.
                 let line = block_in_place(|| process.line()).unwrap();
                 line.strip_prefix("ok ").map(Into::into).ok_or_else(|| line.clone())
             }
-            Self::New(replica) => {
+            Self::New { replica, .. } => {
                 if !command.is_empty() {
                     replica.submit(command).await.map_err(|error| error.to_string())?;
                 }
@@ -83,16 +83,21 @@ impl Program {
     /// A busy machine can make corosync form a new ring at any moment, which ends the view. Only
     /// then may the command fail, and the next read has to show its outcome.
     async fn append(&mut self, bed: &Testbed, state: &str, letter: char) {
+        let (Self::Old { node, .. } | Self::New { node, .. }) = *self;
         let appended = format!("{state}{letter}");
         loop {
-            let ring = ring_id(bed).await;
+            let ring = ring_id(bed, node).await;
             assert_eq!(self.read().await, state);
             let error = match self.call(&letter.to_string()).await {
                 Ok(text) => return assert_eq!(text, appended),
                 Err(error) => error,
             };
             let text = self.read().await;
-            assert_ne!(ring_id(bed).await, ring, "the command failed in a stable ring: {error}");
+            assert_ne!(
+                ring_id(bed, node).await,
+                ring,
+                "the command failed in a stable ring: {error}"
+            );
             if text == appended {
                 return assert!(error.starts_with("outcome unknown"), "{error}");
             }
@@ -100,9 +105,8 @@ impl Program {
     }
 }
 
-/// Returns the id of node 1's ring.
-async fn ring_id(bed: &Testbed) -> RingId {
-    let (_member, mut events) = bed.join(1, "ring", |builder| builder).await.unwrap();
+async fn ring_id(bed: &Testbed, node: u32) -> RingId {
+    let (_member, mut events) = bed.join(node, "ring", |builder| builder).await.unwrap();
     loop {
         if let Event::Ring(ring) = events.next().await.unwrap().unwrap() {
             return ring.ring_id;

@@ -91,7 +91,7 @@ fn a_mixed_group_starts_once_a_reload_makes_the_list_certain() {
         refuse(nodes, &[]);
         let mut all =
             [Program::new(bed, 1).await, Program::old(&path, bed, 2), Program::new(bed, 3).await];
-        let Program::New(one) = &all[0] else { unreachable!() };
+        let Program::New { replica: one, .. } = &all[0] else { unreachable!() };
         let uncertain = Status::UncertainNodeList([1, 2, 3].map(NodeId::new).into());
         let mut watch = one.watch_state();
         watch
@@ -128,7 +128,7 @@ fn a_pair_keeps_its_state_while_its_programs_restart_after_a_refusal() {
         restart(service, 1).await;
         let uncertain = Status::UncertainNodeList([1, 2].map(NodeId::new).into());
         for program in &service.programs {
-            let Program::New(replica) = program else { unreachable!() };
+            let Program::New { replica, .. } = program else { unreachable!() };
             until(replica, |status| *status == uncertain).await;
         }
         accept(&service.bed.cluster().nodes, &[]);

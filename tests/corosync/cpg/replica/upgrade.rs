@@ -25,7 +25,7 @@ fn on_fake(nodes: u32, scenario: impl AsyncFnOnce(&Testbed)) {
 
 fn assert_no_reset(programs: &[Program]) {
     for program in programs {
-        let Program::New(replica) = program else { unreachable!() };
+        let Program::New { replica, .. } = program else { unreachable!() };
         assert_eq!(replica.watch_state().now().last_reset, None);
     }
 }
@@ -92,7 +92,7 @@ fn a_mixed_side_without_quorum_says_so() {
     on_fake(5, async |bed| {
         bed.fake().partition(&[vec![1, 2], vec![3, 4, 5]]).unwrap();
         let mut all = [Program::new(bed, 1).await, Program::old(&path, bed, 2)];
-        let Program::New(one) = &all[0] else { unreachable!() };
+        let Program::New { replica: one, .. } = &all[0] else { unreachable!() };
         let mut watch = one.watch_state();
         let decided =
             watch.wait_for(|state| state.members.len() == 2 && state.status != Status::Joining);
