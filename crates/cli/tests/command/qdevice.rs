@@ -165,6 +165,21 @@ fn vote_lasts_through_a_restart_or_a_crash_of_the_unit() {
     }
 }
 
+/// Corosync 3.0.3 cannot list its clients, and the processes of a fake cannot be searched.
+#[test]
+fn device_that_corosync_qdevice_may_hold_stays_registered_at_the_exit() {
+    for (name, left) in [("Qdevice", json!("Qdevice")), ("Example", Value::Null)] {
+        let config = engine::Config::new([1, 2, 3]).device(Device::new().votes(1));
+        let fake = Fake::start(fake::builder(config.version(engine::Version::V3_0_3)));
+        let mut device = quorate(&format!("qdevice run {name} --json --file / --service"));
+        let mut device = Running::start(device.arg(fake.service()));
+        wait_for_vote(&mut device, "yes");
+        device.signal(Signal::TERM);
+        assert_eq!(device.wait(), Some(0));
+        assert_eq!(status(fake.service())["qdevice_name"], left);
+    }
+}
+
 #[test]
 fn device_waits_for_corosync_to_start() {
     let service = service("device-waits");

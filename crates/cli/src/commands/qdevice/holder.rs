@@ -42,8 +42,13 @@ pub(super) async fn evidence(
     }
 }
 
+/// Whether corosync-qdevice holds the registered device `name`, by the rule of [`evidence`].
+pub(super) async fn holds(cluster: &Cluster, name: &[u8]) -> bool {
+    is_running(cluster).await.unwrap_or(name == DEFAULT_NAME)
+}
+
 /// Whether corosync-qdevice runs on this node; `None` if that is unknown.
-pub(super) async fn is_running(cluster: &Cluster) -> Option<bool> {
+async fn is_running(cluster: &Cluster) -> Option<bool> {
     match timeout(PATIENCE, Box::pin(is_client(cluster))).await {
         Ok(Ok(Some(is_client))) => Some(is_client),
         _ => is_process(cluster),

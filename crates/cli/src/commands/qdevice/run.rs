@@ -50,8 +50,8 @@ and no `two_node`; `quorate reload` loads it";
 /// 3.3 s. It follows a reloaded timeout, waits for corosync to start, and unregisters on exit.
 /// After SIGUSR2 it exits without unregistering, so that its vote lasts through a restart.
 ///
-/// Asks for confirmation if corosync-qdevice holds the device. At the exit, the device stays registered if
-/// corosync-qdevice is seen to run.
+/// Asks for confirmation if corosync-qdevice holds the device, and leaves such a device registered. If it is
+/// unknown whether corosync-qdevice runs, a device named Qdevice counts as held.
 ///
 /// If corosync has deferred the registration because a node has just failed, exiting waits for it for up
 /// to 80 s. A second signal ends the command at once.
@@ -141,7 +141,7 @@ impl Args {
         let voting = permit.run_device(name, &client, unregister.wait().map(drop), || voter.vote());
         // corosync-qdevice exits if its device is unregistered, and may have started after this command.
         let leave_registered = async {
-            if shutdown.await == Stop::ForGood && holder::is_running(cluster).await != Some(true) {
+            if shutdown.await == Stop::ForGood && !holder::holds(cluster, name.as_bytes()).await {
                 let _ = unregister.set(());
                 pending::<()>().await;
             }
