@@ -1,5 +1,6 @@
 //! Requests that a capture lacks are answered from the state that it shows, and only from that.
 
+use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use quorate_fixtures::corosync::engine::ServiceName;
 use quorate_fixtures::replay::{Playback, ReplayError};
 use quorate_tests::runtime::{multi_thread, paused, run_on};
 use quorate_tests::thorough::repetitions;
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use votequorum::{Monitor, Reason, Verdict};
 
@@ -233,6 +235,26 @@ async fn ping_of_another_service_waits_for_the_end_of_a_recorded_hang() {
     assert!((6..=8).contains(&waited), "corosync was stopped for 8 s, not {waited}");
 }
 
+/// Saves and loads a recording of ConfD, and shortens each long pause in its traffic.
+///
+/// A replay allows only for short latencies of the recorded machine. The order of the traffic stays as it is.
+fn saved_without_stalls(recording: Recording) -> Recording {
+    const LONGEST_PAUSE: f64 = 0.01;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    recording.save(&file).unwrap();
+    let mut capture: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    let mut previous = 0.0;
+    let mut shifted = 0.0;
+    for chunk in capture["transcript"].as_array_mut().unwrap() {
+        let at = chunk["t"].as_f64().unwrap();
+        shifted += LONGEST_PAUSE.min(at - previous);
+        previous = at;
+        chunk["t"] = shifted.into();
+    }
+    fs::write(&file, capture.to_string()).unwrap();
+    saved(Recording::load(&file).unwrap())
+}
+
 /// Its status queries race with the joins' events. The recordings run at once and in real time, so that
 /// they delay each other.
 #[test]
@@ -257,7 +279,7 @@ fn monitor_that_is_kept_across_joins_replays_every_recording() {
         recorded.fake.set_sync_delay(run % 3 * SECOND / 100);
         program(recorded.builder()).await;
         sleep(SECOND / 2).await;
-        saved(recorded.proxy.finish())
+        saved_without_stalls(recorded.proxy.finish())
     };
     let recordings = (0..repetitions(100)).zip(0..).map(|(_, run)| record(run));
     for recording in run_on(&multi_thread(2), join_all(recordings)) {
